@@ -67,7 +67,8 @@ def command(flags: ConsumeFlags) -> None:
 
     Runs until interrupted, unless the range has an end (`-o :end`) or you set -n, --num-per-partition,
     --idle-timeout or --timeout. The range is resolved once, at startup; an end offset past the end of the log means
-    the current end.
+    the current end. Without an end or --partitions, added partitions and new matches of --regex are read too, from
+    their start.
 
     Exit status 0 means that everything requested was printed. It is 3 if a timeout expires before -n records or the
     whole range have been read, or the brokers stay unavailable; 1 if records are deleted before they are read; and 5

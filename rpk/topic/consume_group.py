@@ -89,6 +89,9 @@ class GroupSession(ConsumeSession):
         self._announced = self._others_announced = False
         self._rebalanced_s = self._committed_s = self._others_advanced_s = time.monotonic()
         self._others_checked_s = 0.0
+        self._unowned: dict[TopicPartition, int] = {}
+        """The oldest offset of each new partition that no member is known to have been assigned."""
+        source.initial_partitions = frozenset(partitions)
         source.batch_records = 1
         source.subscribe(
             sorted({topic for topic, _ in partitions}),
@@ -253,6 +256,18 @@ class GroupSession(ConsumeSession):
                 and offset > self._offsets.written.get(key, max(bounds.start, 0))
             ):
                 self._skip_to(key, offset)
+
+    def _follow(self, starts: dict[TopicPartition, int]) -> None:
+        self._unowned |= starts
+        self._member.add(starts)
+
+    def _expected_positions(self) -> dict[TopicPartition, int]:
+        if self._unowned:
+            owned = self._assigned
+            if not self._unowned.keys() <= owned:
+                owned = owned | self._member.owned_partitions()
+            self._unowned = {key: start for key, start in self._unowned.items() if key not in owned}
+        return super()._expected_positions() | self._unowned
 
     def _has_reached_ends(self) -> bool:
         return False  # a new client would cause a rebalance

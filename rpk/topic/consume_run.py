@@ -12,6 +12,7 @@ from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
 from rpk.client.records.read_ahead import with_read_ahead
 from rpk.out.colour import is_terminal
 from rpk.out.errors import NotFound, RpkError
+from rpk.topic.consume_follow import TopicFollower, matches_internal
 from rpk.topic.consume_session import Selection, read_range
 from rpk.topic.interrupt import Interrupt
 from rpk.topic.read_replicas import STALE, staleness
@@ -32,6 +33,10 @@ def execute(run: Run, plan: Plan) -> None:
     """Look up the topics, then read and print their records."""
     topics, round_trip_s = _topics(run, plan.flags.topics, regex=plan.flags.regex)
     partitions = [key for topic in topics for key in select_partitions(topic, plan.partitions)]
+    if plan.offsets.end is None and not plan.partitions:
+        follower = TopicFollower(run, plan.flags.topics, partitions, regex=plan.flags.regex)
+        selection = replace(plan.printing.selection, follower=follower)
+        plan = plan._replace(printing=plan.printing._replace(selection=selection))
     run.debug(f"round trip to the brokers: at most {round_trip_s * 1000:.1f} ms")
     prefetching = with_read_ahead(plan.options, round_trip_s=round_trip_s, partitions=len(partitions))
     if plan.options.group:
@@ -63,8 +68,7 @@ def _topics(run: Run, names: Sequence[str], *, regex: bool) -> tuple[list[Topic]
     from rpk.client.kafka.client import connect
 
     with connect(run) as client:
-        internal = any(name.lstrip("^(").startswith("_") for name in names)
-        selected = matching_topics(client, names, internal=internal)
+        selected = matching_topics(client, names, internal=matches_internal(names))
     if not selected:
         raise NotFound(
             f"no topic matches {' or '.join(names)}",
@@ -95,6 +99,8 @@ def _reading(
             if interrupt.signal_number == signal.SIGINT and is_terminal(run.out.stderr):
                 # Ends the line on which the terminal echoed ^C.
                 print(file=run.out.stderr, flush=True)
+            if selection.follower is not None:
+                selection.follower.close()
             if selection.watch is not None:
                 selection.watch.close()
                 if ends_early or interrupt.signal_number:

@@ -15,20 +15,20 @@ from rpk.client.records.header_names import text_header_names
 from rpk.client.records.leader_epochs import truncation_text
 from rpk.client.records.ranges import read_ranges
 from rpk.out.errors import TransientError
-from rpk.topic.bounds import BoundsResolver
+from rpk.topic.bounds import BoundsResolver, PartitionBounds
 from rpk.topic.offsets import OFFSET_MAX
 from rpk.topic.tails import records_before_end, start_at_last_records
 from rpk.topic.time_range import incomplete_search
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator, Sequence
+    from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
     from contextlib import AbstractContextManager
 
     from rpk.client.kafka.model import TopicPartition
     from rpk.client.records.batch_consumer import BatchConsumer
     from rpk.client.records.consumer import RecordConsumer
     from rpk.out.records.view import RecordView
-    from rpk.topic.bounds import PartitionBounds
+    from rpk.topic.consume_follow import TopicFollower
     from rpk.topic.consume_watch import PartitionWatch
     from rpk.topic.filters import Predicate
     from rpk.topic.offsets import OffsetRange
@@ -58,6 +58,9 @@ class Source(Protocol):
     def check_overdue(self) -> None:
         """Raise the error that a pending verdict has held back."""
 
+    def add(self, starts: Mapping[TopicPartition, int]) -> None:
+        """Also read these partitions, from these offsets."""
+
     def finish(self, partitions: Sequence[TopicPartition]) -> None:
         """Stop fetching these partitions."""
 
@@ -84,6 +87,8 @@ class Selection:
     cancelled: Callable[[], bool] = field(default=lambda: False)
     watch: PartitionWatch | None = None
     """Detects outages and deleted topics. Without it, any time without records is idle time."""
+    follower: TopicFollower | None = None
+    """Finds the partitions that appear during a read without an end."""
     warn: Callable[[str], None] = field(default=lambda _: None)
     advise: Callable[[str], None] = field(default=lambda _: None)
 
@@ -197,6 +202,8 @@ class ConsumeSession:
             if time.monotonic() >= end_s:
                 self._on_timeout()
                 return
+            if selection.follower is not None and (found := selection.follower.poll()):
+                self._follow(found)
             records = self._source.fetch(self._wait_s(end_s))
             self._report_gaps()
             while self._truncations:
@@ -237,6 +244,19 @@ class ConsumeSession:
     def _range_ended(self, key: TopicPartition, end: int) -> None:
         """Hook: all records of the partition before `end` were delivered."""
 
+    def _follow(self, starts: dict[TopicPartition, int]) -> None:
+        """Read these new partitions too."""
+        for key, start in starts.items():
+            self._unfinished[key] = PartitionBounds(start=start, floor=start, end=None)
+            if start:
+                self._selection.warn(f"offsets 0 to {start - 1} of {key[0]}/{key[1]} have been deleted")
+        self._source.add(starts)
+
+    def _expected_positions(self) -> dict[TopicPartition, int]:
+        """Return the next offset of each partition whose records this read must wait for."""
+        positions = self._source.positions()
+        return {key: positions.get(key, -1) for key in self._unfinished}
+
     def _is_waiting(self) -> bool:
         """Hook: whether the consumer cannot fetch yet."""
         return False
@@ -255,17 +275,23 @@ class ConsumeSession:
         watch = self._selection.watch
         if watch is None:
             return True
-        ends = watch.end_offsets(self._unfinished)
+        follower = self._selection.follower
+        if follower is not None and (found := follower.search_now()):
+            self._follow(found)
+        problem = None if follower is None else follower.problem
+        positions = self._expected_positions()
+        ends = watch.end_offsets(positions)
         now_s = self._idle_since_s = time.monotonic()
         if ends is None:
             return False
-        positions = self._source.positions()
-        behind = [key for key, end in ends.items() if positions.get(key, -1) < end]
-        if not behind:
+        behind = [key for key, end in ends.items() if positions[key] < end]
+        if not behind and problem is None:
             return True
         if self._behind_since_s is None or self._source.awaits_verdict():
             self._behind_since_s = now_s
         if now_s - self._behind_since_s >= watch.outage_s:
+            if problem is not None:
+                raise problem
             topic, partition = behind[0]
             raise TransientError(
                 f"{topic}/{partition} has unread records, but none arrived for {watch.outage_s:g}s",

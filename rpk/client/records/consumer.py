@@ -268,6 +268,11 @@ class RecordConsumer:
         self._corruption_errors.clear()
         self._consumer.assign(self._start_items(starts))
 
+    def add(self, starts: Mapping[TopicPartition, int]) -> None:
+        """Add partitions and their start offsets to the assignment."""
+        self._starts |= starts
+        self._consumer.incremental_assign(self._start_items(starts))
+
     def _start_items(self, starts: Mapping[TopicPartition, int]) -> list[Any]:
         """Return librdkafka's partitions, with the epochs that let it detect a truncation before the first record."""
         return [

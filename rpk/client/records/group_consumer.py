@@ -6,7 +6,7 @@ import faulthandler
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from typing import Any
@@ -57,6 +57,10 @@ class GroupConsumer(RecordConsumer):
         """The number of offsets that were deleted before the group read them."""
         self.starts_at_end = options.reset_to_end
         self._epochs: defaultdict[TopicPartition, EpochHistory] = defaultdict(EpochHistory)
+        self.initial_partitions: Container[TopicPartition] | None = None
+        """The partitions that existed when the read began, if they are known."""
+        self._topics: set[str] = set()
+        self._callbacks: dict[str, Callable[[Any, list[Any]], None]] = {}
         self._options = options
         self._poll_interval_s = max(poll_interval_s, session_timeout_s)
         self._paused: set[TopicPartition] = set()
@@ -141,8 +145,30 @@ class GroupConsumer(RecordConsumer):
                 for history in (self._epochs, self._known_epochs, self._truncated):
                     history.pop(key, None)
 
-        self._consumer.subscribe(topics, on_assign=assigned, on_revoke=revoked)
+        self._topics = set(topics)
+        self._callbacks = {"on_assign": assigned, "on_revoke": revoked}
+        self._consumer.subscribe(topics, **self._callbacks)
         self._subscribed = True
+
+    def add(self, starts: Mapping[TopicPartition, int]) -> None:
+        """Subscribe to the topics of these partitions. The group assigns them, and decides where they start."""
+        if topics := {topic for topic, _ in starts} - self._topics:
+            self._topics |= topics
+            self._consumer.subscribe(sorted(self._topics), **self._callbacks)
+
+    def owned_partitions(self) -> set[TopicPartition]:
+        """Return the partitions that are assigned to any member; none if the coordinator does not tell."""
+        try:
+            with connect(self._run, deadline=Deadline(_REQUEST_S)) as client:
+                [group] = client.groups.describe([self._group])
+        except RpkError as error:
+            self._debug(f"the assignments are unknown: {error}")
+            return set()
+        return {key for member in group.members for key in member.assigned}
+
+    def _starts_at_end(self, key: TopicPartition) -> bool:
+        """Whether a partition without a commit starts at its end. One that appeared later has only new records."""
+        return self.starts_at_end and (self.initial_partitions is None or key in self.initial_partitions)
 
     def fetch(self, timeout_s: float) -> list[Message]:
         """Return the records that have arrived, except those of partitions that were revoked meanwhile."""
@@ -242,15 +268,15 @@ class GroupConsumer(RecordConsumer):
         committed = {key: position.offset for key, position in positions.items()}
         self.committed |= committed
         self._known_epochs |= positions
-        to_end = self.starts_at_end
+        to_end = set(filter(self._starts_at_end, keys))
         try:
             earliest = self._offsets_at(keys, EARLIEST, Deadline(_REQUEST_S))
             latest = self._offsets_at(keys, LATEST, Deadline(_REQUEST_S))
         except RpkError as error:
             # A partition without a leader must not hold up the others.
             self._debug(f"the start offsets cannot be validated: {error}")
-            return dict.fromkeys(keys, OFFSET_END if to_end else OFFSET_BEGINNING) | committed
-        starts = dict(latest if to_end else earliest)
+            return {key: OFFSET_END if key in to_end else OFFSET_BEGINNING for key in keys} | committed
+        starts = earliest | {key: latest[key] for key in to_end}
         # Only a log whose epoch has changed since the commit can have been truncated.
         truncated = self._find_truncations(
             {

@@ -1,0 +1,80 @@
+"""A read without an end follows added partitions and new matching topics."""
+
+import signal
+from contextlib import contextmanager
+
+import pytest
+
+from rpk.config.run import Run
+from rpk.topic.consume_follow import TopicFollower
+from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
+
+pytestmark = pytest.mark.integration
+
+
+@contextmanager
+def reading(rpk, path, *arguments):
+    """Yield the process once it has printed a record."""
+    with path.open("wb") as output, rpk.start("consume", *arguments, "-f", "value", stdout=output) as reader:
+        try:
+            wait_until(path.read_text)
+            yield reader
+        finally:
+            reader.kill()
+
+
+def grow(rpk, topic):
+    rpk("add-partitions", topic, "--num", "1")
+    rpk("create", f"{topic}-new", f"other-{topic}")
+    rpk.produce(topic, b"added\n", "-p", "1")
+    rpk.produce(f"{topic}-new", b"matched\n")
+    rpk.produce(f"other-{topic}", b"unrelated\n")
+
+
+@pytest.fixture
+def topic(rpk, new_topic):
+    name = new_topic()
+    rpk.produce(name, b"first\n")
+    return name
+
+
+@pytest.mark.parametrize("flags", ["", "--print-control-records", "-g {}", "-g {} --balancer range"])
+def test_new_partitions_and_matches_are_read(rpk, topic, tmp_path, flags):
+    path = tmp_path / "printed"
+    with reading(rpk, path, "--regex", f"{topic}.*", "-n", "3", *flags.format(topic).split()) as reader:
+        grow(rpk, topic)
+        assert reader.wait(WAIT_SECONDS_MAX) == 0
+    assert sorted(path.read_text().split()) == ["added", "first", "matched"]
+
+
+@pytest.mark.parametrize(
+    ("flags", "expected"), [("", ["first", "added"]), ("-g {}", ["first", "added"]), ("-p 0", ["first"])]
+)
+def test_the_idle_timeout_waits_for_an_added_partition(rpk, topic, tmp_path, flags, expected):
+    path = tmp_path / "printed"
+    with reading(rpk, path, topic, "--idle-timeout", "2s", *flags.format(topic).split()) as reader:
+        reader.send_signal(signal.SIGSTOP)
+        grow(rpk, topic)
+        reader.send_signal(signal.SIGCONT)
+        assert reader.wait(WAIT_SECONDS_MAX) == 0
+    assert path.read_text().split() == expected
+
+
+def test_a_group_that_starts_at_the_end_reads_new_partitions_from_their_start(rpk, topic, tmp_path):
+    rpk.consume(topic, "-g", topic)
+    rpk.produce(topic, b"second\n")
+    path = tmp_path / "printed"
+    with reading(rpk, path, "--regex", f"{topic}.*", "-g", topic, "-o", "end", "-n", "3") as reader:
+        reader.send_signal(signal.SIGSTOP)
+        grow(rpk, topic)
+        reader.send_signal(signal.SIGCONT)
+        assert reader.wait(WAIT_SECONDS_MAX) == 0
+    assert sorted(path.read_text().split()) == ["added", "matched", "second"]
+
+
+@pytest.mark.parametrize(("pattern", "is_followed"), [(".*_offsets", False), ("__consumer_offsets", True)])
+def test_an_internal_topic_is_followed_only_on_request(rpk, topic, pattern, is_followed):
+    rpk.consume(topic, "-g", topic)
+    follower = TopicFollower(Run(environment=rpk.environment), [pattern], [], regex=True)
+    assert (bool(follower.search_now()), follower.problem) == (is_followed, None)
+    follower.close()
