@@ -326,7 +326,12 @@ class Cluster:
     async def _on_older_directory_copy(self, age: int, log_ids: Collection[int]) -> None:
         """Handle a data directory restored from an older copy: its replicas must catch up before they may vote."""
         self._distrust_metadata(age - 1)
-        self._storage.lost.mark_suspect({*self._storage.logs, *log_ids} - {CONTROLLER_LOG_ID})
+        suspects = {*self._storage.logs, *log_ids} - {CONTROLLER_LOG_ID}
+        self._storage.lost.mark_suspect(suspects)
+        # Each start that the copy has missed may have raised the epochs of unreplicated logs.
+        starts = max(age - self._storage.age, 0) + 1
+        for log_id in sorted(suspects.difference(self._storage.key_value.log_ids())):
+            self._storage.epoch_floors.doubt(log_id, has_lost=True, starts=starts)
         await self._storage.set_age(age)
 
     def _distrust_metadata(self, recorded_age: int) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 from uuid import UUID
 
@@ -224,8 +224,7 @@ class PartitionManager:
             if leader_epoch > partition.leader_epoch:
                 partition.leader_epoch = LeaderEpoch(leader_epoch)
                 self._changes += 1
-            partition.configure(config)
-            self._track_admission(partition)
+            self._configure([partition], config)
             partition.log.set_archive(*archived)
             if voters is not None and partition.group is None:
                 partition.become_replicated()
@@ -237,15 +236,29 @@ class PartitionManager:
         log = await self._get_or_create_log(name, log_id, config, first_offset)
         if voters is None:
             await self._prepare_unreplicated(log, config, max(archived))
-            leader_epoch = max(
-                leader_epoch, log.epochs.latest
-            )  # it may have lost the records of its Raft group
+        # A sole voter without Raft metadata was unreplicated until now, and its terms continue its epochs.
+        if voters is None or (len(voters) == 1 and not self._storage.key_value.items(log_id)):
+            leader_epoch = self._resume_epoch(log, leader_epoch, config)
         log.set_archive(*archived)
         if returned_end:
             self._returned_ends[log_id] = returned_end
         return await self._open_with_log(
             log, topic_id, leader_epoch, config, voters, is_only_replica=is_only_replica
         )
+
+    def _resume_epoch(self, log: "Log", assigned: int, config: TopicConfig) -> int:
+        """Return the leader epoch of an unreplicated log: a new one if it may have lost its end."""
+        epoch = self._storage.epoch_floors.resume(
+            log.log_id, assigned=assigned, latest=log.epochs.latest, write_caching=config.write_caching
+        )
+        if epoch > assigned:
+            # Even before its first record, the epoch tells clients where the earlier ones end.
+            log.epochs.note(epoch, log.end_offset)
+        return epoch
+
+    def _is_unreplicated(self, partition: Partition) -> bool:
+        """Return whether the partition has a log of its own on this disk, and no Raft group."""
+        return partition.group is None and partition.log.log_id in self._storage.logs
 
     def lead_after(self, terms: Mapping[int, int]) -> None:
         """Move each leader to an epoch above the one that other brokers remember for its log id."""
@@ -256,6 +269,9 @@ class PartitionManager:
                 partition.group.campaign_after(term)
             elif partition.leader_epoch <= term:
                 partition.leader_epoch = LeaderEpoch(term + 1)
+                if self._is_unreplicated(partition):
+                    self._storage.epoch_floors.advance(partition.log.log_id, term + 1)
+                    self._storage.checkpointer.request_next()
                 self._leadership_changed(partition)
 
     async def _open_with_log(
@@ -331,6 +347,8 @@ class PartitionManager:
                 log.end_offset,
                 archive_end,
             )
+            self._storage.epoch_floors.doubt(log.log_id, latest=log.epochs.latest, has_lost=True)
+            await self._storage.checkpointer.run()
             await log.truncate(log.local_start_offset)
             await log.restart_at(archive_end)
 
@@ -366,6 +384,8 @@ class PartitionManager:
             partition.leader_epoch - 1 if partition.log.local_start_offset == partition.log.end_offset else -1
         )
         log = partition.log
+        if len(members) == 1 and log.local_start_offset < log.end_offset:
+            first = partition.leader_epoch  # it was served alone, perhaps without a record
         before = log.generation, log.end_offset
         group = await groups.open(log, partition, voters=members, term=first, is_only_replica=is_only_replica)
         if (log.generation, log.end_offset) != before:
@@ -607,9 +627,18 @@ class PartitionManager:
             self.on_admissions()
 
     def configure(self, topic: str, config: TopicConfig) -> None:
-        for partition in self._replicas.get(topic, _NO_PARTITIONS).values():
+        self._configure(self._replicas.get(topic, _NO_PARTITIONS).values(), config)
+
+    def _configure(self, partitions: Iterable[Partition], config: TopicConfig) -> None:
+        is_switched = False
+        for partition in partitions:
+            if partition.config.write_caching != config.write_caching and self._is_unreplicated(partition):
+                self._storage.epoch_floors.expose(partition.log.log_id)
+                is_switched = True
             partition.configure(config)
             self._track_admission(partition)
+        if is_switched:
+            self._storage.checkpointer.request_next()
 
     # Partitions whose older records are in object storage.
 

@@ -15,6 +15,7 @@ from engine.base.pace import Pacer, paced
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, SegmentState, write_checkpoint
 from engine.storage.context import StorageContext
 from engine.storage.damage import Unreadable
+from engine.storage.epoch_floors import EpochFloors
 from engine.storage.errors import StorageError
 from engine.storage.index_cache import IndexCache
 from engine.storage.key_value import KeyValueStore
@@ -115,6 +116,7 @@ class Checkpointer:
         """The end offset of each lost log by id, shared with `LostLogs.ends`."""
         self.others = initial.others
         """Extra values of the checkpoint by name, including those of newer releases."""
+        self.epoch_floors = EpochFloors(initial.others)
         self.facts = {log_id: state.facts for log_id, state in initial.logs.items() if state.facts}
         """Extra values for each log's entry (`LogState.facts`), by log id."""
         self.number = initial.number
@@ -191,7 +193,7 @@ class Checkpointer:
         ]
         rows = [row for row, _ in states]
         version = max((version for _, version in states), default=1)
-        others = dict(self.others)
+        others = self.epoch_floors.added_to(self.others)
         key_values = self._key_value.rows()
         lost_logs = dict(self.lost_logs)
         number = self.number + 1
@@ -297,6 +299,7 @@ class Checkpointer:
             log.pinned_lsn,
             log.cleaned_offset,
             log.segments_version,
+            log.epochs.latest,
             not log.state.has_stopped,
         )
         cached = self._rows.get(log.log_id)
@@ -314,6 +317,7 @@ class Checkpointer:
     def forget(self, log: Log) -> None:
         self._rows.pop(log.log_id, None)
         self.facts.pop(log.log_id, None)
+        self.epoch_floors.forget(log.log_id)
 
 
 def _unsaved_bytes(target: _Target) -> int:

@@ -135,6 +135,8 @@ class Storage:
         )
         self.lost = LostLogs(self.checkpointer, self.flusher, recovered.tails)
         """Logs that lost durable records."""
+        self.epoch_floors = self.checkpointer.epoch_floors
+        """The leader epochs of unreplicated logs."""
         self._faults = LogFaults(self.context, self.checkpointer, self.wal, self.space)
         self.swapper = Swapper(self.context, self.checkpointer)
         self.truncator = Truncator(self.context, self.checkpointer, self._faults, self.swapper)
@@ -273,6 +275,7 @@ class Storage:
             for plan, snapshot in recovered.logs:
                 log_config = topic_config(plan.state.partition) if topic_config else TopicConfig()
                 storage._register_recovered(plan, snapshot, log_config)
+            storage._doubt_log_ends(recovered)
             await storage._start()
         except BaseException:
             background.stop(wait=True)
@@ -307,6 +310,19 @@ class Storage:
                 self.context.indexes.keep(segment)
         self.logs[log.log_id] = log
         self.changes.add(log)
+
+    def _doubt_log_ends(self, recovered: Recovered) -> None:
+        """Note the unreplicated logs that may have lost their end, for the first checkpoint to save."""
+        listed = recovered.checkpoint.logs
+        log_ids = {*self.logs, *listed, *self.lost.ends}.difference(self.key_value.log_ids())
+        self.epoch_floors.retain(log_ids)
+        cut = {plan.state.log_id for plan, _ in recovered.logs if plan.cuts_end}
+        for log_id in sorted(log_ids):
+            has_lost = log_id in cut or log_id in self.lost
+            if has_lost or not self.report.clean:
+                epochs = EpochCache(listed[log_id].epochs if log_id in listed else None)
+                latest = max(epochs.latest, self.logs[log_id].epochs.latest if log_id in self.logs else -1)
+                self.epoch_floors.doubt(log_id, latest=latest, has_lost=has_lost)
 
     async def _start(self) -> None:
         await self.in_background(self.set_aside.load)

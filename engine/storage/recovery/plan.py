@@ -41,6 +41,11 @@ class LogPlan:
     remove: list[int]
     warnings: list[str]
 
+    @property
+    def cuts_end(self) -> bool:
+        """Whether bytes after the last valid batch are dropped: an unfinished write, or corrupt records."""
+        return bool(self.truncate) or any(base >= self.end_offset for base in self.remove)
+
 
 def starting_state(log: LogFiles, checkpoint: Checkpoint) -> LogState:
     """Return what still holds of the log's checkpoint entry. Nothing of an unlisted log counts as synced."""

@@ -19,6 +19,7 @@ def test_appends_resume_after_the_archived_end_offset(with_local_broker, when_co
             "t", 0, topic_id=TOPIC_ID, log_id=1, leader_epoch=0, config=config, archived=(0, 9)
         )
         assert (partition.log_start_offset, partition.end_offset) == (0, 9)
+        assert partition.leader_epoch == 1
         assert partition.append(build_batch([(None, b"v")])).base_offset == 9
 
     with_local_broker(scenario)

@@ -22,8 +22,12 @@ def _last_term(partition: Partition, end_offset: int) -> int:
 
 def _end_term(history: History, partition: Partition) -> int:
     """Return the term of an unreplicated log's end. A log that retention has emptied records none."""
-    if partition.log.epochs.latest >= 0:
-        return partition.log.epochs.latest
+    epochs = partition.log.epochs
+    # The latest epoch may have just begun, without a record.
+    if (term := epochs.epoch_at(partition.end_offset - 1)) >= 0:
+        return term
+    if epochs.latest in history.model.logs:
+        return epochs.latest
     return max((term for term in history.model.logs if term <= partition.leader_epoch), default=0)
 
 
