@@ -48,6 +48,7 @@ Until then an upgrade can be rolled back.
 | 27 | further causes of being unfit to lead, which earlier releases also avoid | |
 | 27 | creators and restore points in Iceberg tables, and `without_wal` in checkpoints, which earlier releases ignore | |
 | 28 | `room_bytes` in gossip, and `first_added` in topic snapshots, which earlier releases ignore | |
+| 29 | `epoch_floors` in checkpoints, which earlier releases preserve and ignore | |
 """
 
 from collections.abc import Iterable
@@ -71,7 +72,7 @@ BASELINE = 14
 """The version of clusters that never recorded one."""
 BASELINE_ONLY = VersionRange(earliest=BASELINE, latest=BASELINE)
 """A release without cluster versions."""
-SUPPORTED = VersionRange(earliest=BASELINE, latest=28)
+SUPPORTED = VersionRange(earliest=BASELINE, latest=29)
 """The versions that this release supports."""
 
 HOST_SHARDS = "host_shards"
