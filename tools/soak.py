@@ -51,6 +51,7 @@ PARTS = {
     "chaos": Part(("tests/chaos",), packages=("seaweedfs",)),
     "nemesis": Part(("tests/chaos/test_chaos.py",), workers=0),
     "recovery": Part(("tests/chaos/recovery",), workers=0),
+    "readers": Part(("tests/chaos/readers",), workers=6),
     "starts": Part(("tests/chaos/starts",), workers=4),
     "large-data": Part(("tests/chaos/large_data",), workers=0),
     "clients": Part(

@@ -30,6 +30,7 @@ jobs:
           - chaos
           - nemesis
           - recovery
+          - readers
           - starts
           - large-data
           - clients
