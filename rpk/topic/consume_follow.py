@@ -11,6 +11,7 @@ from confluent_kafka import KafkaException, Producer
 
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.model import EARLIEST
+from rpk.client.records.late_topics import DENIED, LateTopics
 from rpk.client.records.librdkafka import library_error, librdkafka_settings
 from rpk.config.expressions import expressions, matching
 from rpk.out.errors import RpkError
@@ -48,6 +49,12 @@ class TopicFollower:
         self._patterns = expressions(names) if regex else None
         self._known = set(partitions)
         self._is_wanted = {topic: True for topic, _ in self._known}
+        self.late_topics = LateTopics(frozenset(self._is_wanted))
+        self._followed: set[str] = set()
+        """The topics that were handed to the read, and not dropped since."""
+        self._denied: set[str] = set()
+        self._deleted: list[str] = []
+        """Dropped topics that the next search must forget."""
         self._found: dict[TopicPartition, int] = {}
         self._searching = threading.Lock()
         self._due_s = time.monotonic() + INTERVAL_S
@@ -56,7 +63,7 @@ class TopicFollower:
     def poll(self) -> dict[TopicPartition, int]:
         """Return the partitions found since the last call, with their oldest offsets. Never waits."""
         if self._found and self._searching.acquire(blocking=False):
-            found, self._found = self._found, {}
+            found = self._take_found()
             self._searching.release()
             return found
         if time.monotonic() >= self._due_s:
@@ -68,7 +75,35 @@ class TopicFollower:
         """Like `poll`, but include all partitions that exist now, unless that sets `problem`."""
         self._search()
         with self._searching:
-            found, self._found = self._found, {}
+            return self._take_found()
+
+    def take_lost(self) -> dict[str, str]:
+        """Return the late topics that the read must drop, each with its warning. Never waits.
+
+        A deleted topic is followed again if it is recreated. A denied one is not, which would repeat its records.
+        """
+        warnings = {}
+        while self.late_topics.lost:
+            topic, error = self.late_topics.lost.popitem()
+            if topic not in self._followed:
+                continue
+            self._followed.remove(topic)
+            if error.code == DENIED:
+                self._denied.add(topic)
+                warnings[topic] = (
+                    f"the new topic {topic} may not be read ({error.cause}); the read continues without it; "
+                    "to include it, allow reading it and run the command again"
+                )
+            else:
+                self._deleted.append(topic)
+                warnings[topic] = f"the new topic {topic} was deleted; the read continues without it"
+        return warnings
+
+    def _take_found(self) -> dict[TopicPartition, int]:
+        found, self._found = self._found, {}
+        dropped = self._denied.union(self._deleted)
+        found = {key: start for key, start in found.items() if key[0] not in dropped}
+        self._followed.update(topic for topic, _ in found)
         return found
 
     def close(self) -> None:
@@ -88,6 +123,10 @@ class TopicFollower:
                 self._due_s = max(started_s + INTERVAL_S, time.monotonic() + INTERVAL_S / 2)
 
     def _new_partitions(self) -> list[TopicPartition]:
+        while self._deleted:
+            deleted = self._deleted.pop()
+            self._known = {key for key in self._known if key[0] != deleted}
+            self._found = {key: start for key, start in self._found.items() if key[0] != deleted}
         topics = self._list()
         if self._patterns is not None:
             unseen = topics.keys() - self._is_wanted.keys()
@@ -99,7 +138,7 @@ class TopicFollower:
         return [
             (name, index)
             for name, topic in topics.items()
-            if self._is_wanted.get(name)
+            if self._is_wanted.get(name) and name not in self._denied
             for index in topic.partitions
             if (name, index) not in self._known
         ]
@@ -133,7 +172,11 @@ class TopicFollower:
             starts = client.offsets.list(wanted, partial=True) if wanted else {}
         for key, start in starts.items():
             if isinstance(start, RpkError):
-                self.problem = start
+                if start.code == DENIED and key[0] in self.late_topics:
+                    self._followed.add(key[0])  # so that it is reported
+                    self.late_topics.excuse(key[0], start)
+                else:
+                    self.problem = start
             else:
                 self._known.add(key)
                 self._found[key] = start.offset

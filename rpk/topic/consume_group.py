@@ -261,6 +261,10 @@ class GroupSession(ConsumeSession):
         self._unowned |= starts
         self._member.add(starts)
 
+    def _drop(self, topic: str) -> None:
+        self._unowned = {key: start for key, start in self._unowned.items() if key[0] != topic}
+        super()._drop(topic)
+
     def _expected_positions(self) -> dict[TopicPartition, int]:
         if self._unowned:
             owned = self._assigned

@@ -88,6 +88,10 @@ def _reading(
     """Handle signals during a read, and close its connections afterwards. Fail if it read a stale read replica."""
     if selection.watch is not None:
         selection.watch.read_replicas = source.read_replicas
+    if selection.follower is not None:
+        source.late_topics = selection.follower.late_topics
+        if selection.watch is not None:
+            selection.watch.late_topics = source.late_topics
     with Interrupt() as interrupt, closing(source):
         ends_early = False
         try:
@@ -100,6 +104,8 @@ def _reading(
                 # Ends the line on which the terminal echoed ^C.
                 print(file=run.out.stderr, flush=True)
             if selection.follower is not None:
+                for warning in selection.follower.take_lost().values():
+                    selection.warn(warning)
                 selection.follower.close()
             if selection.watch is not None:
                 selection.watch.close()

@@ -61,6 +61,9 @@ class Source(Protocol):
     def add(self, starts: Mapping[TopicPartition, int]) -> None:
         """Also read these partitions, from these offsets."""
 
+    def drop(self, topic: str) -> None:
+        """Stop reading a topic that was added."""
+
     def finish(self, partitions: Sequence[TopicPartition]) -> None:
         """Stop fetching these partitions."""
 
@@ -202,8 +205,12 @@ class ConsumeSession:
             if time.monotonic() >= end_s:
                 self._on_timeout()
                 return
-            if selection.follower is not None and (found := selection.follower.poll()):
-                self._follow(found)
+            if selection.follower is not None:
+                for topic, warning in selection.follower.take_lost().items():
+                    selection.warn(warning)
+                    self._drop(topic)
+                if found := selection.follower.poll():
+                    self._follow(found)
             records = self._source.fetch(self._wait_s(end_s))
             self._report_gaps()
             while self._truncations:
@@ -251,6 +258,12 @@ class ConsumeSession:
             if start:
                 self._selection.warn(f"offsets 0 to {start - 1} of {key[0]}/{key[1]} have been deleted")
         self._source.add(starts)
+
+    def _drop(self, topic: str) -> None:
+        """Stop reading a topic that was picked up after the start."""
+        for key in [key for key in self._unfinished if key[0] == topic]:
+            del self._unfinished[key]
+        self._source.drop(topic)
 
     def _expected_positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each partition whose records this read must wait for."""

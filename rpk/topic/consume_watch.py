@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION
 from rpk.client.kafka.model import LATEST, READ_REPLICA_EPOCH
+from rpk.client.records.late_topics import LateTopics
 from rpk.out.errors import NotFound, RpkError, TransientError
 from rpk.topic.read_replicas import STALE, staleness
 
@@ -35,6 +36,9 @@ class PartitionWatch:
         self.problem: RpkError | None = None
         self.read_replicas: set[str] = set()
         """The read replicas among the topics."""
+        self.late_topics = LateTopics()
+        self._missing: set[str] = set()
+        """The late topics that the last probe did not find."""
         self._stale: RpkError | None = None
         self._warned_stale = False
         self._is_bounded = is_bounded
@@ -84,14 +88,27 @@ class PartitionWatch:
             self._run.out.warning(_reason(self._stale))
 
     def end_offsets(self, partitions: Collection[TopicPartition]) -> dict[TopicPartition, int] | None:
-        """Return the end offsets, or None if a partition is unavailable. Raises NotFound for a deleted topic."""
+        """Return the end offsets, or None if a partition is unavailable. Raises NotFound for a deleted topic.
+
+        A late topic that is deleted or denied is omitted instead.
+        """
         previous, self.problem = self.problem, None
+        missing, self._missing = self._missing, set()
         ends = {}
         for key, end in self._list(partitions).items():
             if not isinstance(end, RpkError):
                 ends[key] = end
                 continue
             # A broker that is starting may not know a topic yet, so one response is not proof.
+            if (
+                key[0] in self.late_topics
+                and end.code == UNKNOWN_TOPIC_OR_PARTITION
+                and key[0] not in missing
+            ):
+                self._missing.add(key[0])
+                continue
+            if self.late_topics.excuse(key[0], end):
+                continue
             if previous is not None and end.code == previous.code == UNKNOWN_TOPIC_OR_PARTITION:
                 raise NotFound(
                     f"topic {key[0]} was deleted while it was being read",

@@ -20,6 +20,7 @@ from rpk.client.kafka.model import READ_REPLICA_EPOCH, TopicPartition
 from rpk.client.net.broken_connection import WireError
 from rpk.client.records.batch_view import BatchRecord, Watermarks
 from rpk.client.records.batches import BatchHeader, CorruptBatch, batches, records
+from rpk.client.records.late_topics import LateTopics
 from rpk.client.records.leader_epochs import Position, find_truncations
 from rpk.client.records.librdkafka import CORRUPT_MESSAGE, corruption_error
 from rpk.client.records.raw_records import RawRecord, raw_records
@@ -99,6 +100,7 @@ class BatchConsumer:
         self._next_offsets: dict[TopicPartition, int] = {}
         self._by_broker: dict[int, list[TopicPartition]] | None = None
         self.read_replicas: set[str] = set()
+        self.late_topics = LateTopics()
         self._preferred_replicas: dict[TopicPartition, int] = {}
         """The preferred read replicas that leaders named in this round."""
         self._replicas: set[TopicPartition] = set()
@@ -162,6 +164,12 @@ class BatchConsumer:
             self._clear_stuck(key)
             if self._next_offsets.pop(key, None) is not None:
                 self._by_broker = None
+
+    def drop(self, topic: str) -> None:
+        """Stop reading a topic, and forget its positions: one with the same name may be added later."""
+        self.finish([key for key in self._next_offsets if key[0] == topic])
+        for key in [key for key in self.reached if key[0] == topic]:
+            del self.reached[key]
 
     def positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each partition that is being read."""
@@ -253,9 +261,11 @@ class BatchConsumer:
             raise error
 
     def _fail(self, keys: Iterable[TopicPartition], error: RpkError) -> None:
-        if self._on_error is None:
-            raise error
         for key in keys:
+            if not error.retryable and self.late_topics.excuse(key[0], error):
+                continue
+            if self._on_error is None:
+                raise error
             self.finish([key])
             self._on_error(key, error)
 

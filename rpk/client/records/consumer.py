@@ -19,9 +19,10 @@ from typing import Any, TypeVar
 import confluent_kafka
 
 from rpk.client.deadline import Deadline
-from rpk.client.kafka.errors import RequiredAcls
+from rpk.client.kafka.errors import UNKNOWN_TOPIC_OR_PARTITION, RequiredAcls, broker_error
 from rpk.client.kafka.model import EARLIEST, LATEST, READ_REPLICA_EPOCH, TopicPartition
 from rpk.client.records import codes
+from rpk.client.records.late_topics import LOSSES, LateTopics
 from rpk.client.records.leader_epochs import NO_EPOCH, Position, find_truncations
 from rpk.client.records.librdkafka import (
     FETCH_WAIT_MS,
@@ -37,7 +38,7 @@ from rpk.client.retries import retry
 from rpk.client.same_cluster import KAFKA, require_same_cluster
 from rpk.config.endpoints import join_host_port
 from rpk.config.run import Run
-from rpk.out.errors import OperationFailed, RpkError, TransientError, UsageError
+from rpk.out.errors import OperationFailed, RpkError, TransientError, UsageError, result_or_raise
 
 __all__ = ["EARLIEST", "FETCH_WAIT_MS", "LATEST", "ConsumerOptions", "RecordConsumer"]
 
@@ -93,6 +94,7 @@ class RecordConsumer:
         self.reached: dict[TopicPartition, int] = {}
         self.read_replicas: set[str] = set()
         """The topics whose listed end offsets showed them to be read replicas."""
+        self.late_topics = LateTopics()
         self._corruption_errors: dict[TopicPartition, RpkError] = {}
         self._starts: dict[TopicPartition, int] = {}
         self._rebalanced = False
@@ -304,6 +306,13 @@ class RecordConsumer:
             self._truncated.pop(key, None)
         self._consumer.incremental_unassign([self._topic_partition(*key) for key in keys])
 
+    def drop(self, topic: str) -> None:
+        """Stop reading a topic, and forget its positions: one with the same name may be added later."""
+        self.finish([(topic, item.partition) for item in self._consumer.assignment() if item.topic == topic])
+        for state in (self._starts, self.reached, self._known_epochs, self._end_positions):
+            for key in [key for key in state if key[0] == topic]:
+                del state[key]
+
     def fetch(self, timeout_s: float) -> list[Message]:
         """Return the available records, waiting up to `timeout_s` for the first."""
         self._raise_if_corrupt()
@@ -404,10 +413,17 @@ class RecordConsumer:
             elif error.code() in codes.RECOVERABLE:
                 self._on_error(error)
             elif error.code() == codes.AUTO_OFFSET_RESET:
-                self._on_invalid_offset(_key(message), message.offset())
+                try:
+                    self._on_invalid_offset(_key(message), message.offset())
+                except RpkError as failure:
+                    self._raise_unless_late(message.topic(), failure)
             elif not error.retriable() or error.fatal():
-                raise self._read_error(message)
+                self._raise_unless_late(message.topic(), self._read_error(message))
         return records
+
+    def _raise_unless_late(self, topic: str | None, error: RpkError) -> None:
+        if not self.late_topics.excuse(topic, error):
+            raise error
 
     def _read_error(self, message: Message) -> RpkError:
         where = f"{message.topic()}/{message.partition()}" if message.topic() else "the cluster"
@@ -424,6 +440,8 @@ class RecordConsumer:
             position = Position(start, self._known_epoch(key, start))
         if lost := self._find_truncations({key: position}):
             self._truncated |= lost
+        elif key[0] in self.late_topics and self._log_end(key) < position.offset:
+            raise broker_error(UNKNOWN_TOPIC_OR_PARTITION, f"topic {key[0]} was recreated")
         elif offset is not None and offset >= 0:
             self._out_of_range(key, offset)
         else:
@@ -431,6 +449,13 @@ class RecordConsumer:
                 f"{key[0]}/{key[1]} was truncated near offset {position.offset}, and its broker cannot tell where",
                 hint=f"show its offsets with rpk topic describe {key[0]} -p",
             )
+
+    def _log_end(self, key: TopicPartition) -> int:
+        """Return the high watermark: a read-committed consumer lists only the last stable offset."""
+        from rpk.client.kafka.client import connect
+
+        with connect(self._run) as client:
+            return result_or_raise(client.offsets.list({key: LATEST})[key]).offset
 
     def _find_truncations(self, positions: Mapping[TopicPartition, Position]) -> dict[TopicPartition, range]:
         known = {key: position for key, position in positions.items() if position.epoch != NO_EPOCH}
@@ -528,10 +553,20 @@ class RecordConsumer:
         try:
             results = self._consumer.commit(offsets=items, asynchronous=not wait)
         except self._exception as error:
-            raise library_error(error.args[0], COMMIT_FAILED, self._required_acls("")) from error
+            failure = library_error(error.args[0], COMMIT_FAILED, self._required_acls(""))
+            topics = sorted({item.topic for item in items})
+            if not (wait and failure.code in LOSSES and any(topic in self.late_topics for topic in topics)):
+                raise failure from error
+            if len(topics) == 1:
+                self._raise_unless_late(topics[0], failure)
+                return
+            for topic in topics:  # the error does not name its topic
+                self._commit([item for item in items if item.topic == topic], wait=True)
+            return
         for item in results or ():
             if item.error is not None:
-                raise library_error(item.error, COMMIT_FAILED, self._required_acls(item.topic))
+                failure = library_error(item.error, COMMIT_FAILED, self._required_acls(item.topic))
+                self._raise_unless_late(item.topic, failure)
 
     def close(self) -> None:
         """Leave the group and close the connections."""

@@ -22,7 +22,7 @@ from rpk.client.records.leader_epochs import EpochHistory, Position, truncation_
 from rpk.client.records.librdkafka import ConsumerOptions, library_error
 from rpk.client.retries import retry
 from rpk.config.run import Run
-from rpk.out.errors import OperationFailed, RpkError, TransientError, result_or_raise
+from rpk.out.errors import OperationFailed, RpkError, TransientError
 
 SESSION_TIMEOUT_S = 45.0
 POLL_INTERVAL_S = 300.0
@@ -32,6 +32,8 @@ _HEARTBEAT_S = 3.0
 _REQUEST_S = 3.0
 _COMMIT_S = 10.0
 _COMMIT_POLL_S = 0.001
+_COMMIT_OVERDUE_S = 1.0
+"""After this time without an outcome, a commit is probably being retried."""
 _LEAVE_S = 5.0
 _CLOSE_MAX_S = 30.0
 """When a close that has defeated the shorter deadlines, which need the GIL, ends the process."""
@@ -60,6 +62,8 @@ class GroupConsumer(RecordConsumer):
         self.initial_partitions: Container[TopicPartition] | None = None
         """The partitions that existed when the read began, if they are known."""
         self._topics: set[str] = set()
+        self._dropped: set[str] = set()
+        """The topics that have left the subscription, but may still be assigned."""
         self._callbacks: dict[str, Callable[[Any, list[Any]], None]] = {}
         self._options = options
         self._poll_interval_s = max(poll_interval_s, session_timeout_s)
@@ -73,10 +77,12 @@ class GroupConsumer(RecordConsumer):
         """The number of rebalance callbacks within librdkafka's close, once that has begun."""
         self._revoking = False
         self._ending = False
-        self._in_flight: dict[TopicPartition, int] = {}
+        self._in_flight: list[tuple[float, dict[TopicPartition, int]]] = []
+        """The commits without an outcome, oldest first, each with the time at which it was sent."""
         self._deferred: dict[TopicPartition, int] = {}
         self._at_risk: dict[TopicPartition, int] = {}
         """Offsets that were committed while an older commit was in flight."""
+        self._revoked_s = 0.0
         overrides = {
             "auto.offset.reset": "error",
             "session.timeout.ms": round(session_timeout_s * 1000),
@@ -154,7 +160,14 @@ class GroupConsumer(RecordConsumer):
         """Subscribe to the topics of these partitions. The group assigns them, and decides where they start."""
         if topics := {topic for topic, _ in starts} - self._topics:
             self._topics |= topics
+            self._dropped -= topics
             self._consumer.subscribe(sorted(self._topics), **self._callbacks)
+
+    def drop(self, topic: str) -> None:
+        """Unsubscribe from a topic, so that the group can assign it to a member that may read it."""
+        self._dropped = {name for name, _ in self._assigned if name in self._dropped} | {topic}
+        self._topics.discard(topic)
+        self._consumer.subscribe(sorted(self._topics), **self._callbacks)
 
     def owned_partitions(self) -> set[TopicPartition]:
         """Return the partitions that are assigned to any member; none if the coordinator does not tell."""
@@ -233,7 +246,8 @@ class GroupConsumer(RecordConsumer):
             raise library_error(error.args[0], operation, self._required_acls("")) from error
         for item in items:
             if item.error is not None:
-                raise library_error(item.error, operation, self._required_acls(item.topic))
+                failure = library_error(item.error, operation, self._required_acls(item.topic))
+                self._raise_unless_late(item.topic, failure)
         return {
             (item.topic, item.partition): Position.of(item.offset, item.leader_epoch)
             for item in items
@@ -307,10 +321,7 @@ class GroupConsumer(RecordConsumer):
         return starts
 
     def _is_past_the_log(self, key: TopicPartition, offset: int) -> bool:
-        """Compare with the high watermark: a read-committed consumer lists only the last stable offset."""
-        with connect(self._run) as client:
-            end = client.offsets.list({key: LATEST})[key]
-        return offset > result_or_raise(end).offset
+        return offset > self._log_end(key)
 
     def _out_of_range(self, key: TopicPartition, offset: int) -> None:
         """Fail the next fetch, so that the records before the gap are delivered and committed first."""
@@ -340,7 +351,11 @@ class GroupConsumer(RecordConsumer):
         )
 
     def _on_commit(self, error: object, items: list[Any]) -> None:
-        sent, self._in_flight = self._in_flight, {}
+        if not self._in_flight:
+            return
+        offsets = {(item.topic, item.partition): item.offset for item in items}
+        at = next((at for at, (_, each) in enumerate(self._in_flight) if each == offsets), 0)
+        _, sent = self._in_flight.pop(at)
         if error is not None:
             self._debug(f"a commit failed: {error}")
         stored = {(item.topic, item.partition) for item in items if error is None and item.error is None}
@@ -353,8 +368,9 @@ class GroupConsumer(RecordConsumer):
     def commit(self, offsets: Mapping[TopicPartition, int], *, wait: bool) -> None:
         """Commit those offsets that are not confirmed yet. With `wait`, raise RpkError unless they are stored.
 
-        librdkafka retries each commit on its own, so an earlier one could replace a later one. Therefore one
-        is in flight at a time, and `fetch` sends the newest of those that had to wait.
+        librdkafka retries each commit on its own, so an earlier one could replace a later one. Therefore the
+        last commit waits for all others, and none is sent while one is overdue: `fetch` sends the newest of
+        those that had to wait.
 
         Except in `on_revoke`, `wait` ends the read: it may discard records.
         """
@@ -371,27 +387,38 @@ class GroupConsumer(RecordConsumer):
         return {
             key: offset
             for key, offset in offsets.items()
-            if key in self._assigned and self.committed.get(key) != offset
+            if key in self._assigned and key[0] not in self._dropped and self.committed.get(key) != offset
         }
 
     def _send_deferred(self) -> None:
-        if self._deferred and not self._in_flight:
-            offsets, self._deferred = self._unconfirmed(self._deferred), {}
+        if not self._deferred:
+            return
+        offsets, now_s = self._unconfirmed(self._deferred), time.monotonic()
+        if self._in_flight and (
+            now_s - self._in_flight[0][0] >= _COMMIT_OVERDUE_S
+            or offsets.items() <= self._in_flight[-1][1].items()
+        ):
+            return
+        self._deferred = {}
+        if offsets:
             super().commit(offsets, wait=False)
-            self._in_flight = offsets
+            self._in_flight.append((now_s, offsets))
 
     def _commit_before_revocation(self, offsets: Mapping[TopicPartition, int]) -> None:
         # The library blocks other threads during a callback, so their commit would arrive after the next
         # owner's. librdkafka waits for a missing coordinator for at most the session timeout.
+        latest = {key: at for key, at in offsets.items() if key[0] not in self._dropped}
         offsets = self._unconfirmed(offsets)
         super().commit(offsets, wait=True)
         self.committed |= offsets
-        # A callback cannot poll for the outcome of the commit in flight.
-        self._at_risk |= {key: at for key, at in offsets.items() if self._in_flight.get(key, at) != at}
+        # A callback cannot poll for the outcome of the commits in flight.
+        for _, sent in self._in_flight:
+            self._at_risk |= {key: at for key, at in latest.items() if sent.get(key, at) != at}
+        self._revoked_s = time.monotonic()
 
     def _check_handover(self) -> None:
-        """Warn if the commit that was in flight during a revocation has replaced the revocation's own."""
-        if self._in_flight or not self._at_risk:
+        """Warn if a commit that was in flight during a revocation has replaced the revocation's own."""
+        if not self._at_risk or (self._in_flight and self._in_flight[0][0] <= self._revoked_s):
             return
         at_risk, self._at_risk = self._at_risk, {}
         try:

@@ -73,14 +73,37 @@ def commit(member, *offsets, wait=False):
         member.commit({KEY: offset}, wait=wait)
 
 
-def test_the_last_commit_follows_the_one_in_flight(member):
+@pytest.fixture
+def overdue(monkeypatch):
+    """Every commit in flight counts as overdue."""
+    monkeypatch.setattr(group_consumer, "_COMMIT_OVERDUE_S", 0)
+
+
+@pytest.fixture
+def healthy(monkeypatch):
+    """No commit in flight counts as overdue."""
+    monkeypatch.setattr(group_consumer, "_COMMIT_OVERDUE_S", float("inf"))
+
+
+def test_a_commit_does_not_wait_for_a_healthy_one(member, healthy):
+    commit(member, 1, 2, 2, 3)
+    assert [items[0].offset for items in member._consumer.pending] == [1, 2, 3]
+
+
+def test_the_last_commit_repairs_reordered_ones(member, healthy):
+    commit(member, 1, 2, 3)
+    commit(member, 3, wait=True)
+    assert member._consumer.stored == [3, 2, 1, 3]
+
+
+def test_the_last_commit_follows_the_one_in_flight(member, overdue):
     commit(member, 1, 2, 3)
     commit(member, 4, wait=True)
     member.fetch(0)
     assert member._consumer.stored == [1, 4]
 
 
-def test_a_fetch_sends_the_newest_deferred_commit(member):
+def test_a_fetch_sends_the_newest_deferred_commit(member, overdue):
     commit(member, 1, 2, 3)
     member.fetch(0)
     member.fetch(0)

@@ -78,3 +78,18 @@ def test_an_internal_topic_is_followed_only_on_request(rpk, topic, pattern, is_f
     follower = TopicFollower(Run(environment=rpk.environment), [pattern], [], regex=True)
     assert (bool(follower.search_now()), follower.problem) == (is_followed, None)
     follower.close()
+
+
+@pytest.mark.parametrize("flags", ["", "--print-control-records", "-g {}", "-g {} --balancer range"])
+def test_a_deleted_new_match_does_not_end_the_read(rpk, topic, tmp_path, flags):
+    path = tmp_path / "printed"
+    with reading(rpk, path, "--regex", f"{topic}.*", "-n", "3", *flags.format(topic).split()) as reader:
+        rpk("create", f"{topic}-new")
+        rpk.produce(f"{topic}-new", b"matched\n")
+        wait_until(lambda: "matched" in path.read_text())
+        rpk("delete", f"{topic}-new")
+        assert f"{topic}-new was deleted; the read continues" in reader.stderr.readline().decode()
+        rpk("create", f"{topic}-new")
+        rpk.produce(f"{topic}-new", b"recreated\n")
+        assert reader.wait(WAIT_SECONDS_MAX) == 0
+    assert path.read_text().split() == ["first", "matched", "recreated"]
