@@ -94,5 +94,5 @@ def _proposals(
     parts: dict[str, list[Proposal]] = {each.tuner: [] for each in selections}
     for name, request, parameters in session.parts(selections):
         parts[name].append(TUNERS[name].plan(probe(request), parameters))
-    only_retired = Proposal(notes=("its devices are retired, and not on this host",))
+    only_retired = Proposal(unsupported="its devices are retired, and not on this host", excused=True)
     return {name: combine(TUNERS[name], proposals or [only_retired]) for name, proposals in parts.items()}

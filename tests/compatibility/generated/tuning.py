@@ -108,7 +108,7 @@ def _steps(program: Program, host: Host, given: dict, added: Sequence[str]) -> I
     def run(*args: str) -> dict:
         result = program.run("redpanda", "tune", *args, "--root", str(host.root), "--format", "json")
         stdout, stderr = (text.replace(str(host.root), "") for text in (result.stdout, result.stderr))
-        messages = sorted(_messages(_without(added, stderr)))
+        messages = sorted(set(_messages(_without(added, stderr))))
         return {"exit": result.status, "messages": messages, **json.loads(stdout or "{}")}
 
     def tune(*args: str) -> dict:

@@ -50,7 +50,7 @@ class _Devices:
             if tuner in running and rest and rest <= named:
                 self.retired |= kept.intersection(names) - fixed
         excused = {
-            tuner: "applied" if tuner in old["changed"] else "already-ok"
+            tuner: _state_without_the_absent(old, tuner)
             for tuner, cause in old["failures"].items()
             if cause == ABSENT and self.excuses(_named(arguments, tuner) or self.of(tuner))
         }
@@ -82,6 +82,12 @@ class _Devices:
         return {name: value for name, value in old.items() if name not in excused} | counts
 
 
+def _state_without_the_absent(old: dict, tuner: str) -> str:
+    if old["tuners"][tuner] == "unsupported":  # it has no other device
+        return "unsupported"
+    return "applied" if tuner in old["changed"] else "already-ok"
+
+
 def _named(arguments: list[str], tuner: str) -> list[str]:
     flags = ("--nic",) if tuner == "net" else ("--disks", "--dirs") if tuner.startswith("disk_") else ()
     return [
@@ -98,6 +104,8 @@ def _expected(given: dict, steps: list[Step]) -> Iterator[Step]:
         if action == "status":
             yield Step(step.succeeded, devices.status(step.facts))
             continue
+        if action == "reboot":  # it restores what only the applied tuning had forgotten
+            devices.selections = step.facts["selections"]
         if action == "attach":
             devices.names[words[0]] = words[1]
         elif action == "detach":
