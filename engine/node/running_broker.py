@@ -36,14 +36,14 @@ from engine.tls.store import TlsStore
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunningBroker:
-    """What `rpk.redpanda.running_service` has observed of the broker that the start would replace."""
+    """The observations of `rpk.redpanda.running_service` about the broker that the start would replace."""
 
     directory: Path | None = None
-    """Its data directory; None if no broker is known to run."""
+    """The running broker's data directory; None if no broker is known to run."""
     own: Sequence[Endpoint] = ()
-    """Its listening sockets."""
+    """The running broker's listening sockets."""
     foreign: Sequence[Endpoint] = ()
-    """Those of other processes."""
+    """The listening sockets of other processes."""
     has_join_token: bool = False
     is_confined: bool = False
     """Whether the checking process has the limits of the broker's unit."""

@@ -1,4 +1,4 @@
-"""What a shard validates before it binds a port or changes its data. `start_check` runs the same beside a live broker.
+"""The validation of a shard before it binds a port or changes its data. `start_check` runs the same beside a live broker.
 
 Nothing here writes or locks. Only certain failures are raised: an error that may pass, or a damaged file, is left to
 the component that loads the file.

@@ -1,4 +1,4 @@
-"""What a removal deletes outside the data directory, and what it keeps inside it, as its plan shows them."""
+"""The files that a removal deletes outside the data directory, and the mounts that it keeps inside it."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ _MANAGED_DIRECTORIES = {
 
 
 def loaded_settings() -> dict[str, str]:
-    """Return the settings that systemd has loaded for the broker's unit; none if it cannot be asked."""
+    """Return the settings that systemd has loaded for the broker's unit; none if it cannot be queried."""
     return _show(service_unit.NAME, ("MainPID", *_RESTRICTIONS, *_MANAGED_DIRECTORIES))
 
 

@@ -26,19 +26,19 @@ _REQUEST_S = 2.0
 
 
 class Verdicts:
-    """Asks the cluster about partitions with lasting storage errors, at most once per interval each."""
+    """Queries the cluster about partitions with lasting storage errors, at most once per interval each."""
 
     def __init__(self, run: Run, client: KafkaClient) -> None:
         self._run = run
         self._client = client
-        self._asked_s: dict[TopicPartition, float] = {}
+        self._queried_s: dict[TopicPartition, float] = {}
         self._confirmed_s: dict[TopicPartition, float] = {}
 
     def is_pending(self, key: TopicPartition, stuck_s: float) -> bool:
         """Return whether to keep waiting for a partition that has had storage errors for `stuck_s`."""
         if stuck_s >= WAIT_MAX_S:
             return False
-        if time.monotonic() - self._asked_s.get(key, -inf) >= INTERVAL_S:
+        if time.monotonic() - self._queried_s.get(key, -inf) >= INTERVAL_S:
             if self._is_being_examined(key):
                 if key not in self._confirmed_s:
                     self._run.out.warning(
@@ -46,7 +46,7 @@ class Verdicts:
                         f"waiting up to {WAIT_MAX_S:g}s in all for it to recover them or report them as lost"
                     )
                 self._confirmed_s[key] = time.monotonic()
-            self._asked_s[key] = time.monotonic()
+            self._queried_s[key] = time.monotonic()
         return time.monotonic() - self._confirmed_s.get(key, -inf) < _VALID_S
 
     def _is_being_examined(self, key: TopicPartition) -> bool:
