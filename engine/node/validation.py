@@ -6,6 +6,7 @@ the component that loads the file.
 
 import errno
 import os
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -111,7 +112,8 @@ def _open(path: Path) -> None:
 
 def _create_in(directory: Path) -> None:
     # access(2) ignores capabilities, so a nameless file confirms its refusal.
-    if not os.access(directory, os.W_OK | os.X_OK) and (nameless := getattr(os, "O_TMPFILE", 0)):
+    if sys.platform == "linux" and not os.access(directory, os.W_OK | os.X_OK):
+        nameless = getattr(os, "O_TMPFILE", 0o20000000 | os.O_DIRECTORY)  # older conda builds lack the name
         os.close(os.open(directory, nameless | os.O_RDWR | os.O_CLOEXEC, 0o600))
 
 
