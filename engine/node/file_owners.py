@@ -43,7 +43,9 @@ def explained(directory: Path) -> Iterator[None]:
 
 
 def _denied_path(error: BaseException | None) -> Path | None:
-    while error is not None:
+    seen = set()  # an error that is raised from its own context closes a cycle
+    while error is not None and id(error) not in seen:
+        seen.add(id(error))
         if isinstance(error, PermissionError) and isinstance(error.filename, str | Path):
             return Path(os.path.abspath(error.filename))
         error = error.__cause__ or error.__context__
