@@ -105,7 +105,7 @@ def _expected(given: dict, steps: list[Step]) -> Iterator[Step]:
             yield Step(step.succeeded, devices.status(step.facts))
             continue
         if action == "reboot":  # it restores what only the applied tuning had forgotten
-            devices.selections = step.facts["selections"]
+            devices.selections = [*devices.selections, *step.facts["selections"]]
         if action == "attach":
             devices.names[words[0]] = words[1]
         elif action == "detach":
