@@ -10,6 +10,8 @@ import threading
 import time
 from collections import deque
 
+from engine.base.log_file import rotate_if_full
+
 QUEUED_BYTES_MAX = 1 << 20
 RECENT_BYTES_MAX = 1 << 20
 """Size of the buffer of recent lines that the Admin API returns."""
@@ -31,6 +33,8 @@ class LineWriter:
         self._recent_bytes = 0
         self._unreported_drops = 0
         self._thread: threading.Thread | None = None
+        self.rotated_path: str | None = None
+        """The path of the descriptor's file, if its size is to be limited."""
         self.dropped = 0
         """Lines dropped since startup."""
 
@@ -83,6 +87,8 @@ class LineWriter:
                 unreported, self._unreported_drops = self._unreported_drops, 0
             if unreported:
                 data += b"(%d log lines were dropped here: stderr was not being read)\n" % unreported
+            if self.rotated_path:
+                rotate_if_full(self._fd, self.rotated_path)  # first, so that the file has the last line
             self._write_all(data)
             with self._changed:
                 # Lines count toward the bound until they are written.

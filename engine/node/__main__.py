@@ -1,11 +1,12 @@
 """``python -m engine.node --redpanda-cfg FILE``: the broker process."""
 
 import gc
+import os
 import sys
 import time
 
 from engine import stale_build_notice
-from engine.base import platform
+from engine.base import log_file, platform
 from engine.base.exit_codes import ExitCode
 from engine.base.line_writer import STDERR
 from engine.base.startup import StartFailed
@@ -18,6 +19,7 @@ def main(argv: list[str]) -> int:
     started = time.monotonic()
     # Startup creates little garbage; collection is enabled again once the broker is ready.
     gc.disable()
+    STDERR.rotated_path = os.environ.get(log_file.PATH_VARIABLE)
     try:
         arguments = parse_arguments(argv)
         if arguments.help:

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
+from engine.base import log_file
 from rpk import __version__
 from rpk.container import node_file, secure
 from rpk.container.addresses import HOST
@@ -179,7 +180,11 @@ def _spawn(cluster: Cluster, node: Node, environment: Mapping[str, str]) -> tupl
             module_command("engine.node", "--redpanda-cfg", path, "--ready-fd", str(writer)),
             log_path=cluster.log_path(node),
             directory=cluster.node_directory(node),
-            environment={**with_bytecode_cache(environment), **secure.first_user(cluster)},
+            environment={
+                **with_bytecode_cache(environment),
+                **secure.first_user(cluster),
+                log_file.PATH_VARIABLE: cluster.log_path(node),
+            },
             inherit=[writer],
         )
     except OperationFailed:

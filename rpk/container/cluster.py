@@ -1,7 +1,7 @@
 """The stored state of a local cluster: a directory with `cluster.json` and one subdirectory per broker.
 
   <state>/container/cluster.json      settings, ports and process IDs
-  <state>/container/node-0/           redpanda.yaml, .bootstrap.yaml, data/, broker.log
+  <state>/container/node-0/           redpanda.yaml, .bootstrap.yaml, data/, broker.log, broker.log.1
   <state>/containers/NAME/            the same for a cluster started with --name NAME
 
 The file is replaced atomically as each process starts, so that the next start can recover from an interrupted
@@ -153,11 +153,11 @@ class Cluster:
             return 0
 
     def log_tail(self, node: Node, *, since: int = 0) -> list[str]:
-        """Return the broker's last log lines, starting no earlier than byte offset `since`."""
+        """Return the broker's last log lines, starting no earlier than byte offset `since` unless it was rotated."""
         try:
             with open(self.log_path(node), "rb") as file:
-                file.seek(0, os.SEEK_END)
-                file.seek(max(since, file.tell() - LOG_TAIL_BYTES))
+                size = file.seek(0, os.SEEK_END)
+                file.seek(max(since if since <= size else 0, size - LOG_TAIL_BYTES))
                 return file.read().decode(errors="replace").splitlines()[-LOG_TAIL_LINES:]
         except FileNotFoundError:
             return []

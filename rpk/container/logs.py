@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
+from contextlib import suppress
 from typing import Annotated
 
 from typer import Option
 
+from engine.base.log_file import previous_path
 from rpk.config.run import current
 from rpk.container import cluster as clusters
 from rpk.container import selection
@@ -56,12 +58,16 @@ def command(
 
 
 class _Log:
-    """An incremental reader of one broker's log file."""
+    """An incremental reader of one broker's log file, and of the copy that its last rotation made."""
 
     def __init__(self, cluster: Cluster, node: Node, tail: int) -> None:
         self.node_id = node.node_id
         self._path = cluster.log_path(node)
-        self._at = _start(self._path, tail)
+        self._previous = previous_path(self._path)
+        self._rotated_ns = _modified_ns(self._previous)
+        self._at, missing = _start(self._path, tail)
+        self._previous_at = _start(self._previous, missing)[0] if missing else None
+        """The position of the unread lines in the copy, if it has any."""
         self._rest = b""
 
     def lines(self, *, unfinished: bool) -> Iterator[str]:
@@ -69,30 +75,47 @@ class _Log:
 
         A truncated log is read again from the start.
         """
-        try:
-            with open(self._path, "rb") as file:
-                if os.fstat(file.fileno()).st_size < self._at:
-                    self._at, self._rest = 0, b""
-                file.seek(self._at)
-                while data := file.read(READ_BYTES):
-                    self._at += len(data)
-                    *whole, self._rest = (self._rest + data).split(b"\n")
-                    for line in whole:
-                        yield line.decode(errors="replace")
-            if unfinished and self._rest:
-                yield self._rest.decode(errors="replace")
-        except FileNotFoundError:
-            return
+        with suppress(FileNotFoundError):
+            if os.path.getsize(self._path) < self._at:
+                if (rotated_ns := _modified_ns(self._previous)) != self._rotated_ns:
+                    self._rotated_ns, self._previous_at = rotated_ns, self._at
+                else:
+                    self._rest = b""
+                self._at = 0
+        if self._previous_at is not None:
+            yield from self._read(self._previous, self._previous_at)
+            self._previous_at = None
+        self._at = yield from self._read(self._path, self._at)
+        if unfinished and self._rest:
+            yield self._rest.decode(errors="replace")
+
+    def _read(self, path: str, at: int) -> Generator[str, None, int]:
+        """Yield a file's complete lines from byte offset `at`, and return the offset of its end."""
+        with suppress(FileNotFoundError), open(path, "rb") as file:
+            file.seek(at)
+            while data := file.read(READ_BYTES):
+                at += len(data)
+                *whole, self._rest = (self._rest + data).split(b"\n")
+                for line in whole:
+                    yield line.decode(errors="replace")
+        return at
 
 
-def _start(path: str, lines: int) -> int:
-    """Return the byte offset of the last `lines` lines, or 0 if `lines` is negative or the file has fewer."""
+def _modified_ns(path: str) -> int | None:
+    try:
+        return os.stat(path).st_mtime_ns
+    except FileNotFoundError:
+        return None
+
+
+def _start(path: str, lines: int) -> tuple[int, int]:
+    """Return the byte offset of the last `lines` lines, and how many of them the file lacks. Negative means all."""
     if lines < 0 or not os.path.exists(path):
-        return 0
+        return 0, lines
     with open(path, "rb") as file:
         end = at = file.seek(0, os.SEEK_END)
         if not lines or not end:
-            return end
+            return end, lines
         file.seek(end - 1)
         missing = lines + (file.read(1) == b"\n")
         while at:
@@ -104,6 +127,6 @@ def _start(path: str, lines: int) -> int:
             if newlines >= missing:
                 for _ in range(missing):
                     size = data.rindex(b"\n", 0, size)
-                return at + size + 1
+                return at + size + 1, 0
             missing -= newlines
-    return 0
+    return 0, missing - 1  # no newline precedes the first line

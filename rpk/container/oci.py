@@ -15,6 +15,7 @@ from dataclasses import replace
 from ipaddress import ip_network
 from itertools import islice
 
+from engine.base import log_file
 from rpk.container import node_file
 from rpk.container.brokers import FAILED, RUNNING, STOP_S, STOPPED, State, exit_reason
 from rpk.container.cluster import BASE_NAME, Cluster, Node
@@ -122,6 +123,7 @@ class OciRuntime:
         arguments += ["--volume", f"{directory}:{directory}", "--security-opt", "label=disable"]
         if self._writes_as_root():  # this user could not delete the files
             arguments += ["--user", f"{os.getuid()}:{os.getgid()}"]
+        arguments += ["--env", f"{log_file.PATH_VARIABLE}={cluster.log_path(node)}"]
         arguments += ["--entrypoint", "sh", self.image, "-c", _BROKER_COMMAND, path, cluster.log_path(node)]
         self._call(*arguments)
 

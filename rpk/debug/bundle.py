@@ -358,7 +358,7 @@ class _Bundle:
             )
             self.add(f"data-dir{suffix}.txt", host.tree(directory))
             try:
-                log_text = host.read_tail(log, limit)
+                log_text = host.read_log(log, limit)
             except OSError as error:  # for example, the broker runs as another user
                 self.failed(f"redpanda{suffix}.log", error)
             else:

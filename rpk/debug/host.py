@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Iterator
 
+from engine.base.log_file import previous_path
 from rpk.config.moments import parse_time
 from rpk.out.errors import OperationFailed, UsageError
 
@@ -86,6 +87,14 @@ def read_tail(path: str, limit_bytes: int) -> str:
     with open(path, "rb") as file:
         file.seek(max(0, os.fstat(file.fileno()).st_size - limit_bytes))
         return file.read().decode(errors="replace")
+
+
+def read_log(path: str, limit_bytes: int) -> str:
+    """Like `read_tail` for a local broker's log, including the lines before its last rotation."""
+    remaining_bytes = limit_bytes - os.path.getsize(path)
+    previous = previous_path(path)
+    earlier = read_tail(previous, remaining_bytes) if remaining_bytes > 0 and os.path.exists(previous) else ""
+    return earlier + read_tail(path, limit_bytes)
 
 
 def _journal_time(text: str) -> str:

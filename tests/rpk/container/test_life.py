@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from engine.base.log_file import BYTES_MAX
 from rpk.system.process import identify
 from tests.support.brokers.local_cluster import RPK, LocalCluster
 from tests.support.waiting import wait_until
@@ -91,6 +92,19 @@ def test_dead_broker_is_reported_and_restarted(home):
     assert brokers(home)[0]["reason"]
     rpk(home, "container", "start")
     assert brokers(home)[0]["status"] == "running"
+
+
+def test_a_start_bounds_the_log_of_an_earlier_release(home, tmp_path):
+    log = tmp_path / ".local/state/rpk/container/node-0/broker.log"
+    log.parent.mkdir(parents=True)
+    with log.open("wb") as file:
+        file.seek(3 * BYTES_MAX)
+        file.write(b"\nof an earlier start\n")
+    rpk(home, "container", "start", "--any-port")
+    assert sum(each.stat().st_size for each in log.parent.glob("broker.log*")) < 2 * BYTES_MAX
+    earlier, *lines = rpk(home, "container", "logs", "--tail", "-1").stdout.splitlines()
+    assert earlier == "of an earlier start"
+    assert lines
 
 
 def test_failed_start_prints_the_broker_error_and_can_be_retried(home, tmp_path):

@@ -6,9 +6,11 @@ import subprocess
 
 import pytest
 
+from engine.base import log_file
 from rpk.container import cluster as clusters
 from rpk.container.cluster import Cluster, Node, Ports
-from rpk.container.logs import READ_BYTES
+from rpk.container.logs import READ_BYTES, _Log
+from rpk.debug.host import read_log
 from tests.support.brokers.local_cluster import RPK
 from tests.support.waiting import WAIT_SECONDS_MAX
 
@@ -52,6 +54,38 @@ def test_tail_handles_a_line_longer_than_the_read_buffer(invoke, logs, long):
     write(logs[0], "first\n" + "x" * long + "\nlast\n")
     shown = invoke("container", "logs", "0", "--tail", "2").stdout
     assert shown == "x" * long + "\nlast\n"
+
+
+def rotate(path, monkeypatch):
+    monkeypatch.setattr(log_file, "BYTES_MAX", os.path.getsize(path))
+    with open(path, "ab") as file:
+        log_file.rotate_if_full(file.fileno(), path)
+
+
+def test_readers_include_the_lines_before_a_rotation(invoke, logs, monkeypatch):
+    write(logs[0], "one\ntwo\nthree\n")
+    rotate(logs[0], monkeypatch)
+    assert invoke("container", "logs", "0", "-n", "1").stdout == "three\n"
+    write(logs[0], "four\n")
+    lines = ["one", "two", "three", "four"]
+    for tail, first in ((-1, 0), (0, 4), (1, 3), (2, 2), (4, 0), (5, 0)):
+        assert invoke("container", "logs", "0", "-n", str(tail)).stdout.split() == lines[first:]
+    assert read_log(logs[0], 11) == "three\nfour\n"
+    cluster = clusters.load(clusters.home(os.environ))
+    assert cluster.log_tail(cluster.nodes[0], since=14) == ["four"]
+
+
+def test_follow_neither_skips_nor_repeats_lines_at_a_rotation(logs, monkeypatch):
+    write(logs[0], "one\n")
+    cluster = clusters.load(clusters.home(os.environ))
+    log = _Log(cluster, cluster.nodes[0], -1)
+    assert list(log.lines(unfinished=False)) == ["one"]
+    write(logs[0], "two\n")
+    rotate(logs[0], monkeypatch)
+    write(logs[0], "3\n")
+    assert list(log.lines(unfinished=False)) == ["two", "3"]
+    os.truncate(logs[0], 0)
+    assert list(log.lines(unfinished=False)) == []
 
 
 def test_a_broker_that_never_ran_has_no_lines(invoke, logs):
