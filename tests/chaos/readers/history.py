@@ -174,7 +174,7 @@ class History:
     def _consume(self, *more_traits: str) -> Command:
         flags = {
             "group": ("-g", self._name),
-            "exec": ("--exec", "cat; sleep 0.05"),
+            "exec": ("--exec", "cat && sleep 0.05"),
             "regex": ("--regex",),
             "range": ("-o", ":end"),
             "transaction": ("--read-committed",),
