@@ -33,6 +33,8 @@ def execute(run: Run, plan: Plan) -> None:
     """Look up the topics, then read and print their records."""
     topics, round_trip_s = _topics(run, plan.flags.topics, regex=plan.flags.regex)
     partitions = [key for topic in topics for key in select_partitions(topic, plan.partitions)]
+    if (watch := plan.printing.selection.watch) is not None:
+        watch.identify(topics)
     if plan.offsets.end is None and not plan.partitions:
         follower = TopicFollower(run, plan.flags.topics, partitions, regex=plan.flags.regex)
         selection = replace(plan.printing.selection, follower=follower)

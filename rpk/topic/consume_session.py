@@ -264,6 +264,8 @@ class ConsumeSession:
         for key in [key for key in self._unfinished if key[0] == topic]:
             del self._unfinished[key]
         self._source.drop(topic)
+        if self._selection.watch is not None:
+            self._selection.watch.forget(topic)
 
     def _expected_positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each partition whose records this read must wait for."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline
@@ -15,7 +15,7 @@ from rpk.topic.read_replicas import STALE, staleness
 
 if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
-    from rpk.client.kafka.model import TopicPartition
+    from rpk.client.kafka.model import Topic, TopicPartition
     from rpk.config.run import Run
 
 OUTAGE_S = 30.0
@@ -39,6 +39,7 @@ class PartitionWatch:
         self.late_topics = LateTopics()
         self._missing: set[str] = set()
         """The late topics that the last probe did not find."""
+        self._topic_ids: dict[str, str] = {}
         self._stale: RpkError | None = None
         self._warned_stale = False
         self._is_bounded = is_bounded
@@ -71,6 +72,20 @@ class PartitionWatch:
         if failing_s >= RETRY_INTERVAL_S and not self._warned:
             self._warned = True
             self._run.out.warning(f"{_reason(self.problem)}; retrying for up to {self.outage_s:g}s")
+
+    def identify(self, topics: Iterable[Topic]) -> None:
+        """Note the topics' IDs, and warn of each that has changed: a consumer keeps its offsets in the new topic."""
+        for topic in topics:
+            if topic.topic_id and self._topic_ids.setdefault(topic.name, topic.topic_id) != topic.topic_id:
+                self._topic_ids[topic.name] = topic.topic_id
+                self._run.out.warning(
+                    f"topic {topic.name} was recreated during the read, which may have skipped its first records; "
+                    "to get them, read it again with -o start, without a group"
+                )
+
+    def forget(self, topic: str) -> None:
+        """Forget a topic that the read has dropped. One with the same name is read from its start."""
+        self._topic_ids.pop(topic, None)
 
     def probe_replicas(self) -> RpkError | None:
         """Return the error of a stale read replica, if there is one."""
@@ -153,8 +168,10 @@ class PartitionWatch:
             if self._client is None:
                 self._client = connect(self._run, deadline=Deadline(_REQUEST_S, retry_s=0.0))
             self._client.renew(_REQUEST_S)
+            metadata = self._client.metadata(sorted({topic for topic, _ in partitions}))
+            self.identify(metadata.topics)
             ends = self._client.offsets.list(
-                dict.fromkeys(partitions, LATEST), read_committed=self._read_committed
+                dict.fromkeys(partitions, LATEST), read_committed=self._read_committed, metadata=metadata
             )
         except RpkError as error:
             return dict.fromkeys(partitions, error)

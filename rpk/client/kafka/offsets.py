@@ -30,13 +30,18 @@ class Offsets:
         self._client = client
 
     def list(
-        self, timestamps: Mapping[TopicPartition, int], *, read_committed: bool = False, partial: bool = False
+        self,
+        timestamps: Mapping[TopicPartition, int],
+        *,
+        read_committed: bool = False,
+        partial: bool = False,
+        metadata: Metadata | None = None,
     ) -> dict[TopicPartition, ListedOffset | RpkError]:
         """Return each partition's first offset at or after a timestamp in ms, or at EARLIEST, LATEST or
         MAX_TIMESTAMP.
 
         Leader changes are retried until the deadline; partitions of unreachable brokers get an error.
-        partial: give up on those sooner (see `call_leaders`).
+        partial: give up on those sooner. See `call_leaders` for it and for `metadata`.
         """
 
         def send(
@@ -44,7 +49,9 @@ class Offsets:
         ) -> dict[TopicPartition, ListedOffset | RpkError]:
             return self._list_on(leader, {key: timestamps[key] for key in partitions}, read_committed)
 
-        return call_leaders(self._client, timestamps, send, "listing offsets", partial=partial)
+        return call_leaders(
+            self._client, timestamps, send, "listing offsets", partial=partial, metadata=metadata
+        )
 
     def bounds(
         self, partitions: Sequence[TopicPartition], metadata: Metadata | None = None

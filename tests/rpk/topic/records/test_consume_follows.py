@@ -93,3 +93,16 @@ def test_a_deleted_new_match_does_not_end_the_read(rpk, topic, tmp_path, flags):
         rpk.produce(f"{topic}-new", b"recreated\n")
         assert reader.wait(WAIT_SECONDS_MAX) == 0
     assert path.read_text().split() == ["first", "matched", "recreated"]
+
+
+@pytest.mark.parametrize("flags", ["", "--print-control-records", "-g {}"])
+def test_a_topic_that_is_recreated_between_two_probes_is_reported(rpk, topic, tmp_path, flags):
+    path = tmp_path / "printed"
+    with reading(rpk, path, "--regex", topic, "--idle-timeout", "2s", *flags.format(topic).split()) as reader:
+        reader.send_signal(signal.SIGSTOP)
+        rpk("delete", topic)
+        rpk("create", topic)
+        rpk.produce(topic, b"skipped\nsecond\n")
+        reader.send_signal(signal.SIGCONT)
+        reader.wait(WAIT_SECONDS_MAX)
+        assert reader.stderr.read().decode().count(f"topic {topic} was recreated during the read") == 1
