@@ -31,19 +31,32 @@ def infer_states(logs: Mapping[int, LogFiles], wal: WalFiles) -> dict[int, LogSt
 def salvage(scanner: SegmentScanner, log: LogFiles, state: LogState) -> LogPlan:
     """Scan and plan a log. Frames of truncated batches were replayed too.
 
-    A decreasing epoch reveals those, and so does a later segment that has their offsets in newer frames.
+    A decreasing epoch reveals those, and so does another segment that has their offsets in newer frames.
     """
     scans, epoch = [], -1
     for base in sorted(log.sizes):
         scan = scanner.read(log, base, epoch_min=epoch)
         epoch = scan.epochs[-1][0] if scan.epochs else epoch
         scans.append(scan)
+    scans = _without_removed(log, scans)
     for number, (segment, following) in enumerate(pairwise([scan.segment for scan in scans])):
         base, end = segment.base_offset, following.base_offset
         is_newer = log.newest_frames.get(end, -1) > log.newest_frames.get(base, -1)
         if is_newer and following.size and segment.next_offset > end:
             scans[number] = scanner.read(log, base, end_max=end)
     return plan_salvage(log, state, scans)
+
+
+def _without_removed(log: LogFiles, scans: Sequence[SegmentScan]) -> list[SegmentScan]:
+    """Omit the segments that a truncation removed: an earlier one has grown into their offsets since."""
+    kept, is_removed = list(scans[:1]), False
+    for scan in scans[1:]:
+        last, base = kept[-1].segment, scan.segment.base_offset
+        is_older = 0 <= log.newest_frames.get(base, -1) < log.newest_frames.get(last.base_offset, -1)
+        is_removed = is_older and (is_removed or base < last.next_offset)
+        if not is_removed:
+            kept.append(scan)
+    return kept
 
 
 def plan_salvage(log: LogFiles, state: LogState, scans: Sequence[SegmentScan]) -> LogPlan:

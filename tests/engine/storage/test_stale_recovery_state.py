@@ -153,6 +153,28 @@ def test_recovery_without_a_checkpoint_leaves_no_overlap_after_a_roll(simulated_
     run_virtually(main)
 
 
+@pytest.mark.parametrize("rolls", [False, True])
+def test_recovery_without_a_checkpoint_omits_segments_that_a_truncation_removed(simulated_disk, rolls):
+    async def main(loop):
+        disk = simulated_disk()
+        storage = await start(loop, disk)
+        log = storage.create_log(1, PARTITION, TopicConfig())
+        await write(storage, log, [b"kept", b"old"])
+        for _ in range(2):
+            log.roll()
+            await write(storage, log, [b"old"] * 3)
+        await log.truncate(1)
+        await write(storage, log, [b"new"] * 2)
+        if rolls:
+            log.roll()
+            await write(storage, log, [b"new"] * 3)
+        recovered = (await start(loop, crash_and_lose(disk, "/data/checkpoint"))).logs[1]
+        recovered.check_invariants()
+        assert contents(recovered) == contents(log)
+
+    run_virtually(main)
+
+
 def test_a_lost_checkpoint_puts_the_logs_in_doubt(simulated_disk):
     async def main(loop):
         disk = simulated_disk()
