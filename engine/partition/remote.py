@@ -105,6 +105,8 @@ class Extent(NamedTuple):
     start_offset: int
     end_offset: int
     """The offset after the last record in the bucket."""
+    remote_only_bytes: int = 0
+    """The part of `size_bytes` that precedes the local log."""
 
 
 class RemoteReader(Protocol):

@@ -76,10 +76,8 @@ async def storage_status(request: Request, state: ClusterView, internals: Intern
     archive = await internals.archive(topic, partition)
     total_bytes = archive.size_bytes
     if total_bytes is not None and archive.mode != "cloud":
-        # Records that are in both tiers count once.
-        offsets = max(archive.end_offset - archive.start_offset, 1)
-        remote_only = min(max(log.start_offset - archive.start_offset, 0), offsets)
-        total_bytes = log.size_bytes + total_bytes * remote_only // offsets
+        # Records that are in both tiers count once. The bucket's copy of a compacted log can be the larger one.
+        total_bytes = max(total_bytes, log.size_bytes + archive.remote_only_bytes)
     status: dict[str, object] = {
         "cloud_storage_mode": archive.mode,
         "total_log_size_bytes": total_bytes,

@@ -71,6 +71,8 @@ class ArchiveView(NamedTuple):
     """Time since this broker's last manifest upload; None if there was none or it is not the leader."""
     is_behind: bool = False
     """Whether segments have been uploaded that no manifest lists yet."""
+    remote_only_bytes: int = 0
+    """The part of `size_bytes` that precedes the local log."""
 
 
 class Internals:
@@ -162,4 +164,5 @@ class Internals:
             segments=extent.segments,
             start_offset=extent.start_offset,
             end_offset=extent.end_offset,
+            remote_only_bytes=extent.remote_only_bytes,
         )

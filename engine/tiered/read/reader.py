@@ -131,6 +131,17 @@ class ArchiveReader:
         listed = [len(await self._spilled_segments(manifest, entry)) for entry in manifest.spillovers]
         return len(manifest.segments) + sum(listed)
 
+    async def bytes_below(self, manifest: PartitionManifest, offset: int) -> int:
+        """Return the size of the records below `offset`. A segment that spans it counts by its share of offsets."""
+        entries, last = manifest.entries, manifest.find(offset)
+        if isinstance(last, Spillover):
+            entries += await self._spilled_segments(manifest, last)
+        size = sum(entry.size_bytes for entry in entries if entry.next_offset <= offset)
+        if (segment := await self._segment(manifest, last, offset)) is not None:
+            base = segment.base_offset
+            size += segment.size_bytes * (offset - base) // (segment.next_offset - base)
+        return size
+
     async def _segment(
         self, manifest: PartitionManifest, entry: Segment | Spillover | None, offset: int
     ) -> Segment | None:

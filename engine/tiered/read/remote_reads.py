@@ -291,9 +291,11 @@ class ArchivedReads:
             result = Extent(self._own_bucket(), 0, 0, partition.log_start_offset, 0)
             if location is not None and location.manifest:
                 manifest = await location.bucket.manifests.get(location.partition, location.manifest)
-                segments = await location.bucket.records.count_segments(manifest)
+                records = location.bucket.records
+                segments = await records.count_segments(manifest)
+                remote_only = await records.bytes_below(manifest, partition.log.local_start_offset)
                 ends = manifest.start_offset, manifest.end_offset
-                result = Extent(location.bucket.name, manifest.size_bytes, segments, *ends)
+                result = Extent(location.bucket.name, manifest.size_bytes, segments, *ends, remote_only)
             if not in_cloud:
                 return result
             size, end = await self._placeholder_extent(partition, result.end_offset)
@@ -418,6 +420,10 @@ class ArchivedReads:
             and failure.offset >= at.log_start_offset
         }
         return self._stuck
+
+    def forget_failure(self, partition: Partition) -> None:
+        """Remove the partition from `stuck`, because its reader has moved on."""
+        self._stuck.pop(partition, None)
 
     async def _read_tracking_failure(
         self, partition: Partition, offset: int, bytes_max: int

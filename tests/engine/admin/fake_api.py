@@ -218,7 +218,9 @@ class FakeBroker:
         self.brokers = [
             BrokerView(1, UUID(int=9), None, "127.0.0.1", 33145, 1, alive=True, recovery_mode=False)
         ]
-        self.archived = ArchiveView("full", size_bytes=800, segments=3, end_offset=8, since_segment_ms=5)
+        self.archived = ArchiveView(
+            "full", size_bytes=800, segments=3, end_offset=8, since_segment_ms=5, remote_only_bytes=500
+        )
         self.slow = False
         self.config_changes = []
         self.version = 14

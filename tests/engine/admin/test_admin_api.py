@@ -591,6 +591,8 @@ def test_per_broker_status_and_debug_routes(api):
     assert (storage["cloud_storage_mode"], storage["local_log_last_offset"]) == ("full", 8)
     assert (storage["cloud_log_last_offset"], storage["total_log_size_bytes"]) == (7, 1000 + 500)
     assert storage["ms_since_last_segment_upload"] == 5
+    api.archived = ArchiveView("full", size_bytes=9000, end_offset=8, remote_only_bytes=500)
+    assert api.call("GET", "/v1/cloud_storage/status/orders/0")[1]["total_log_size_bytes"] == 9000
     api.archived = ArchiveView("full", size_bytes=None)
     assert api.call("GET", "/v1/cloud_storage/status/orders/0")[1] == {
         "cloud_storage_mode": "full",

@@ -91,6 +91,10 @@ def test_remote_reads_return_the_original_batches(
         assert await archive.reader.first_record_at_timestamp(manifest, timestamp, offset) == (
             records[0] if records else None
         )
+        edge = data.draw(st.sampled_from([0, *(each.next_offset for each in manifest.entries)]))
+        sizes = [await archive.reader.bytes_below(manifest, each) for each in sorted([edge, offset])]
+        assert sizes == sorted(sizes)
+        assert sum(len(batch) for batch in log.batches if parse_header(batch).next_offset <= edge) in sizes
         await archive.cache.close()
 
     with tempfile.TemporaryDirectory() as directory:
