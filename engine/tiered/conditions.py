@@ -33,10 +33,19 @@ READ_REPLICA_STALE = _kind(
 REHYDRATION_FAILED = _kind(
     name="rehydration_failed",
     summary="a replica of {subject} is unavailable until its records are downloaded from object storage",
-    fix=f"correct the error in the cause; if it is the bucket's, {_CHECK_BUCKET} read it",
+    fix=f"correct the error in the cause; if it is the bucket's, {_CHECK_BUCKET} read it; restore or delete a corrupt object",
     resource="topic",
     after_s=10.0,
     expires_s=70.0,
+)
+REHYDRATION_SKIPPED = _kind(
+    name="rehydration_skipped",
+    summary="the download of {subject} from object storage skipped records whose object is lost",
+    fix="produce their keys again, including deletions; once every partition is served, restore the topic's "
+    "cleanup.policy, then its retention",
+    resource="topic",
+    expires_s=24 * 3600.0,
+    log_level=logging.ERROR,
 )
 BACKUP_FAILED = _kind(
     name="metadata_backup_failed",
@@ -51,7 +60,7 @@ PURGE_FAILED = _kind(
 )
 ARCHIVE_NOT_RETURNED = _kind(
     name="archive_not_returned",
-    summary="a cluster that had recovered {subject} mixed its own records into objects that this cluster needs",
+    summary="archived records of {subject} were lost, or mixed with new ones, while another cluster owned the topic",
     fix="those offsets are no longer served: produce their keys again, and rehearse recoveries on a copy of the bucket",
     resource="topic",
     expires_s=24 * 3600.0,

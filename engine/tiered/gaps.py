@@ -19,11 +19,23 @@ class Gap(NamedTuple):
     key: str
 
 
+class Inspection(NamedTuple):
+    """A manifest's intact segments and its gaps, both in offset order."""
+
+    intact: list[Segment]
+    gaps: list[Gap]
+
+
 async def gaps_of(store: ObjectStore, manifest: PartitionManifest) -> list[Gap]:
     """Return a partition's gaps in offset order. Indexes and segment contents are not checked. Raises `StoreError`."""
     if manifest.start_offset == manifest.end_offset:
         return []
-    remote, gaps = manifest.partition, []
+    return (await inspect_objects(store, manifest)).gaps
+
+
+async def inspect_objects(store: ObjectStore, manifest: PartitionManifest) -> Inspection:
+    """Divide a manifest's readable segments into those that the bucket has and gaps. Raises `StoreError`."""
+    remote, result = manifest.partition, Inspection([], [])
     sizes = {
         info.key: info.size_bytes
         async for page in store.list(remote.segments_folder, timeout_s=TIMEOUT_S)
@@ -32,12 +44,17 @@ async def gaps_of(store: ObjectStore, manifest: PartitionManifest) -> list[Gap]:
 
     def check(segments: Sequence[Segment]) -> None:
         for segment in segments:
+            if segment.next_offset <= manifest.start_offset:
+                continue
             needed = {remote.segment_key(segment.name): segment.size_bytes}
             if segment.aborted_bytes:
                 needed[remote.aborted_key(segment.name)] = segment.aborted_bytes
-            for key, size in needed.items():
-                if sizes.get(key) != size and segment.next_offset > manifest.start_offset:
-                    gaps.append(Gap(remote.number, segment.base_offset, segment.next_offset, key))
+            lost = [key for key, size in needed.items() if sizes.get(key) != size]
+            result.gaps.extend(
+                Gap(remote.number, segment.base_offset, segment.next_offset, key) for key in lost
+            )
+            if not lost:
+                result.intact.append(segment)
 
     for spillover in manifest.spillovers:
         key = remote.spillover_key(spillover.name)
@@ -45,9 +62,9 @@ async def gaps_of(store: ObjectStore, manifest: PartitionManifest) -> list[Gap]:
             data = await store.get(key, timeout_s=TIMEOUT_S)
             check(await asyncio.to_thread(decode_segments, data, spillover.name))
         except (ManifestError, ObjectMissing):
-            gaps.append(Gap(remote.number, spillover.base_offset, spillover.next_offset, key))
+            result.gaps.append(Gap(remote.number, spillover.base_offset, spillover.next_offset, key))
     check(manifest.segments)
-    return gaps
+    return result
 
 
 def gaps_detail(gaps: Sequence[Gap], *, can_trim: bool) -> str:
@@ -60,7 +77,7 @@ def gaps_detail(gaps: Sequence[Gap], *, can_trim: bool) -> str:
     if len(gaps) > 1:
         message += f" (and {len(gaps) - 1} more)"
     if not can_trim:
-        return f"{message}; restore the object"
+        return f"{message}; restore the object, or run rpk doctor for a way to continue without it"
     end = max(gap.next_offset for gap in gaps if gap.partition == first.partition)
     return (
         f"{message}; restore the object, or discard the records below offset {end}: "

@@ -8,6 +8,7 @@ from engine.objectstore.names import ManifestName
 from engine.tiered.conditions import ARCHIVE_AHEAD
 from engine.tiered.find_topic import newest_manifest, newest_name
 from engine.tiered.manifest import PartitionManifest
+from engine.tiered.upload.divergence import without_diverged
 from engine.tiered.upload.ownership import begin_as_owner, check_owner
 from engine.tiered.upload.plan import common_end
 from engine.tiered.upload.state import GRACE_S, Job, LeaderPartition, ManifestChange, RecordedManifest
@@ -28,7 +29,7 @@ async def load_manifest(job: Job) -> None:
     single_replica_end = log.active.base_offset if log.config.compacted else 0
     empty = partial(PartitionManifest.empty, led.partition, single_replica_end=single_replica_end)
     manifest = empty(log.start_offset)
-    name = None
+    name, archive.required_end, archive.loaded_start = None, 0, log.local_start_offset
     if known is not None and not known.manifest:
         # An operator reset its archive, or it was trimmed before the first manifest: other manifests are stale.
         newest = await newest_name(store, led.partition)
@@ -52,6 +53,7 @@ async def load_manifest(job: Job) -> None:
             raise ObjectMissing(f"{error}; {MISSING_MANIFEST_HINT}") from error
         manifest = PartitionManifest.decode(data, name)
     is_recorded = known is not None and str(name) == known.manifest
+    uploaded_end = manifest.end_offset
     if name is not None and not (log.config.compacted and is_recorded):
         end = _shared_end(led, manifest, is_recorded=is_recorded)
         if end < manifest.end_offset:
@@ -61,7 +63,7 @@ async def load_manifest(job: Job) -> None:
             if log.config.compacted and log.local_start_offset <= manifest.start_offset:
                 manifest = empty(log.start_offset)
             else:
-                manifest = manifest.end_at(end)
+                manifest = await without_diverged(job, manifest, end)
     written_start = manifest.start_offset
     if known is not None and known.start_offset > manifest.start_offset:
         manifest = await job.start_at(manifest, known.start_offset)
@@ -72,8 +74,9 @@ async def load_manifest(job: Job) -> None:
         str(name) != archive.name or manifest.start_offset != written_start
     )
     if archive.number < archive.owners.number:
-        fresh = empty(log.start_offset) if log.config.compacted else None
-        manifest = await begin_as_owner(job, manifest, fresh)
+        manifest = await begin_as_owner(job, manifest, empty(log.start_offset))
+    if manifest.end_offset < uploaded_end and (log.config.remote_write or log.config.compacted):
+        archive.required_end = min(uploaded_end, log.end_offset)
     archive.manifest = manifest
     if name is not None and str(name) == archive.name:
         archive.replaced = archive.deletable = manifest.replaced
@@ -105,7 +108,7 @@ async def commit_manifest(job: Job) -> None:
         raise StoreError("merged objects were not recorded in time")
     if archive.name:
         await _check_bucket(job, timeout_s)
-    if len(manifest.segments) > SEGMENTS_MAX:
+    while len(manifest.segments) > SEGMENTS_MAX:
         manifest, spillover, data = manifest.spill(SEGMENTS_MAX // 2)
         await store.put(led.partition.spillover_key(spillover), data, timeout_s=timeout_s)
     manifest = _replacing(manifest, archive.name, archive.inherited_manifest)

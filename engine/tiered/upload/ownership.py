@@ -1,17 +1,18 @@
 """Fences the archiver when another cluster has taken a topic over (`engine.tiered.owners`)."""
 
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import replace
 
-from engine.objectstore.errors import ObjectMissing, StoreError
+from engine.objectstore.errors import StoreError
 from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER
 from engine.tiered.conditions import ARCHIVE_NOT_RETURNED
 from engine.tiered.find_topic import newest_manifest
-from engine.tiered.gaps import gaps_of
-from engine.tiered.manifest import PartitionManifest, Segment, Spillover
+from engine.tiered.gaps import inspect_objects
+from engine.tiered.manifest import PartitionManifest, Segment
 from engine.tiered.owners import read_ownership, takeover_error
+from engine.tiered.upload.plan import widest_cover
 from engine.tiered.upload.state import Job
+from engine.tiered.upload.transfer import upload_empty
 
 
 async def check_owner(job: Job) -> None:
@@ -30,12 +31,11 @@ async def check_owner(job: Job) -> None:
 
 
 async def begin_as_owner(
-    job: Job, manifest: PartitionManifest, empty: PartitionManifest | None
+    job: Job, manifest: PartitionManifest, empty: PartitionManifest
 ) -> PartitionManifest:
-    """Return the manifest to continue from after a change of owner; it is written at once.
+    """Return the manifest to continue from after a change of owner. `empty` is one without records.
 
     The previous manifest and its objects are kept: its cluster may still read them, or get the topic back.
-    `empty` is a manifest without records, given for a compacted log.
     """
     archive = job.archive
     if manifest.honors_takeovers:
@@ -47,62 +47,58 @@ async def begin_as_owner(
     newest = await newest_manifest(job.store, manifest.partition)
     if newest is None or newest[0].owners <= before:
         return manifest
-    # An interim owner applied retention. If the log is compacted, it may have replaced any object.
-    if empty is not None:
-        return await _below_local_log(job, manifest, newest[1], empty)
-    start = min(newest[1].start_offset, manifest.end_offset)
-    return await job.start_at(manifest, start)
+    # An interim owner applied retention. If the topic was compacted there, it may have replaced any object.
+    interim = newest[1]
+    manifest = await job.start_at(manifest, min(interim.start_offset, manifest.end_offset))
+    own, theirs = [await inspect_objects(job.store, each) for each in (manifest, interim)]
+    config = job.led.log.config
+    if config.in_cloud or (not config.compacted and set(own.gaps) <= set(theirs.gaps)):
+        return manifest
+    # A segment beyond this cluster's uploads has records that the interim owner's producers wrote.
+    usable = [each for each in theirs.intact if each.next_offset <= manifest.end_offset]
+    return await _from_intact(job, manifest, usable, own.intact, empty)
 
 
-async def _below_local_log(
-    job: Job, own: PartitionManifest, interim: PartitionManifest, empty: PartitionManifest
+async def _from_intact(
+    job: Job,
+    manifest: PartitionManifest,
+    theirs: Sequence[Segment],
+    own: Sequence[Segment],
+    empty: PartitionManifest,
 ) -> PartitionManifest:
-    """Return `empty` with the records that this compacted log lacks on disk.
+    """Return `empty` with the records of `manifest` that are in intact segments of either owner.
 
-    A log lacks some if it became compacted after local retention. The others are uploaded again.
-    The interim owner's copy is used, unless that is incomplete and this cluster's objects still exist.
+    An empty segment takes the place of lost ones, unless the log has their records. A compacted log
+    uploads everything again that it has on disk.
     """
     log = job.led.log
-    needed_end = min(log.local_start_offset, own.end_offset)
-    start = max(own.start_offset, interim.start_offset)
-    kept = await _prefix(job, interim, needed_end, start=start, own_end=own.end_offset)
-    if kept.end_offset < needed_end:
-        with suppress(ObjectMissing):  # the interim owner may have deleted a spillover manifest too
-            original = await _prefix(job, own, needed_end, start=start, own_end=own.end_offset)
-            original = await job.start_at(original, start)
-            if not await gaps_of(job.store, original):
-                kept = original
-    end = kept.end_offset
-    if end < needed_end:
+    start, needed_end = manifest.start_offset, min(log.local_start_offset, manifest.end_offset)
+    end = needed_end if log.config.compacted else manifest.end_offset
+    segments: list[Segment] = []
+    lost, reached = [], start
+    for segment in widest_cover(theirs, own, start=start, end=end):
+        if reached < segment.base_offset:
+            if segment.base_offset > needed_end:
+                break
+            lost.append((reached, segment.base_offset))
+            if segments:
+                segments.append(await upload_empty(job, *lost[-1], segments[-1].max_timestamp))
+        segments.append(segment)
+        reached = segment.next_offset
+    if reached < needed_end:
+        lost.append((reached, needed_end))  # the next upload covers these offsets
+    if lost:
         topic, index = log.partition
-        ARCHIVE_NOT_RETURNED.report(topic, f"offsets {end} to {needed_end - 1} of partition {index}")
-    if start >= min(end, needed_end):
+        ranges = ", ".join(f"{first} to {after - 1}" for first, after in lost)
+        ARCHIVE_NOT_RETURNED.report(topic, f"partition {index}: offsets {ranges}")
+    if not segments:
         return empty.start_at(log.local_start_offset)
-    kept = replace(
+    start = max(start, segments[0].base_offset)
+    return replace(
         empty,
-        start_offset=kept.start_offset,
-        end_offset=end,
-        segments=kept.segments,
-        spillovers=kept.spillovers,
-        epochs=tuple(pair for pair in own.start_at(start).epochs if pair[1] < end),
+        start_offset=start,
+        end_offset=reached,
+        segments=tuple(segments),
+        epochs=tuple(pair for pair in manifest.start_at(start).epochs if pair[1] < reached),
+        replaced=manifest.replaced,
     )
-    return await job.start_at(kept, start)
-
-
-async def _prefix(
-    job: Job, manifest: PartitionManifest, needed_end: int, *, start: int, own_end: int
-) -> PartitionManifest:
-    """Return `manifest` with only the objects that begin below `needed_end`. It ends at `start` or later."""
-    segments: Sequence[Segment] = manifest.segments
-    spillovers = tuple(each for each in manifest.spillovers if each.next_offset <= needed_end)
-    if len(spillovers) < len(manifest.spillovers) and start < needed_end:
-        segments = await job.spilled_segments(manifest, manifest.spillovers[len(spillovers)])
-    # A segment beyond this cluster's uploads has records that the interim owner's producers wrote.
-    segments = tuple(
-        each
-        for each in segments
-        if each.base_offset < needed_end and manifest.start_offset < each.next_offset <= own_end
-    )
-    entries: tuple[Segment | Spillover, ...] = (*spillovers, *segments)
-    end = max(start, entries[-1].next_offset) if entries else start
-    return replace(manifest, end_offset=end, segments=segments, spillovers=spillovers)

@@ -169,6 +169,37 @@ def orphaned_objects(
     return orphans
 
 
+def widest_cover(
+    preferred: Sequence[Segment], others: Sequence[Segment], *, start: int, end: int
+) -> list[Segment]:
+    """Return the disjoint segments that cover most of [start, end), in order. Ties go to `preferred`.
+
+    This is weighted interval scheduling.
+    """
+
+    def width(segment: Segment) -> int:
+        return min(segment.next_offset, end) - max(segment.base_offset, start)
+
+    favored = set(preferred)
+    segments = [each for each in dict.fromkeys((*preferred, *others)) if width(each) > 0]
+    segments.sort(key=lambda each: each.next_offset)
+    ends = [each.next_offset for each in segments]
+    best = [(0, 0)]  # for the first n segments: the offsets covered, and those of them in preferred segments
+    for segment in segments:
+        covered, in_favored = best[bisect_right(ends, segment.base_offset)]
+        best.append(
+            max(best[-1], (covered + width(segment), in_favored + width(segment) * (segment in favored)))
+        )
+    chosen, count = [], len(segments)
+    while count:
+        if best[count] == best[count - 1]:
+            count -= 1
+        else:
+            chosen.append(segments[count - 1])
+            count = bisect_right(ends, chosen[-1].base_offset)
+    return chosen[::-1]
+
+
 def common_end(archived: Epochs, end: int, local: Epochs, local_start: int, local_end: int) -> int:
     """Return the offset up to which the bucket and the log agree by leader epoch, at most `end`.
 

@@ -2,11 +2,13 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import NamedTuple
 from uuid import UUID
 
 from engine.base.clock import Clock
+from engine.objectstore.errors import ObjectMissing
 from engine.objectstore.names import RemotePartition, SpilloverName
 from engine.objectstore.store import ObjectStore
 from engine.storage.log import Log
@@ -131,6 +133,10 @@ class ArchiveState:
     number: int = 0
     written_start: int = 0
     """The start offset in the recorded manifest."""
+    required_end: int = 0
+    """A manifest that ends below this offset is not written: it would hide records that the bucket has."""
+    loaded_start: int = 0
+    """The start of the local log when the manifest was loaded."""
     is_changed: bool = False
     uploaded_s: float = 0.0
     """When uploads last caught up."""
@@ -180,7 +186,9 @@ class ArchiveState:
         """Return whether the manifest has changes and was last written by `before_s`."""
         manifest = self.manifest
         has_changes = (
-            self.is_changed and manifest is not None and manifest.end_offset >= manifest.single_replica_end
+            self.is_changed
+            and manifest is not None
+            and manifest.end_offset >= max(manifest.single_replica_end, self.required_end)
         )
         return has_changes and self.manifest_written_s <= before_s
 
@@ -214,10 +222,11 @@ class Job(NamedTuple):
 
     async def start_at(self, manifest: PartitionManifest, offset: int) -> PartitionManifest:
         """Return `manifest` without the segments below `offset`, including spilled ones."""
-        dropped = [spillover for spillover in manifest.spillovers if spillover.base_offset < offset]
-        listed = [
-            segment for spillover in dropped for segment in await self.spilled_segments(manifest, spillover)
-        ]
+        listed: list[Segment] = []
+        for spillover in manifest.spillovers:
+            if spillover.base_offset < offset:
+                with suppress(ObjectMissing):  # it is lost, or an interim owner's retention deleted it
+                    listed += await self.spilled_segments(manifest, spillover)
         return manifest.start_at(offset, listed)
 
     async def spilled_segments(

@@ -38,7 +38,7 @@ def next_range(job: Job, now_s: float) -> tuple[int, int] | None:
     interval_s = settings.shared_interval_s if led.shared_folder else settings.segment_interval_s
     # Records between the bucket's end and the local start are lost; the next object covers the gap.
     is_due = (
-        end < log.local_start_offset
+        end < max(log.local_start_offset, archive.required_end)
         or not log.config.takes_records
         or (interval_s is not None and now_s >= archive.uploaded_s + interval_s)
         or now_s >= archive.uploaded_s + interval_max_s(led)
@@ -65,6 +65,11 @@ async def upload_next(job: Job, offsets: tuple[int, int]) -> None:
     assert manifest is not None
     await log.make_durable(offsets[1])
     segment = await upload_range(job, *offsets, is_urgent=_is_urgent(job, offsets[1]))
+    if offsets[0] < archive.required_end and log.local_start_offset > max(offsets[0], archive.loaded_start):
+        archive.reset()  # the recorded manifest still lists the records that this upload may lack
+        raise StoreError(
+            "records left the disk before they were uploaded again; the manifest will be reloaded"
+        )
     archive.manifest = manifest.add(segment, log.epochs.entries())
     archive.is_changed = True
     now_s = context.clock.monotonic()
@@ -135,6 +140,13 @@ async def upload_range(job: Job, start: int, end: int, *, is_urgent: bool = Fals
     finally:
         context.background_uploads -= not is_urgent
         held.clear()
+
+
+async def upload_empty(job: Job, start: int, end: int, timestamp: int) -> Segment:
+    """Upload a segment without records for the lost offsets [start, end), so that readers continue after them."""
+    led, context = job.led, job.context
+    log_range = Range(start, end, start, parts=(), written_ms=timestamp, aborted=(), archiver_term=led.term)
+    return await context.upload(job.store, led.partition, log_range, context.settings().segment_timeout_s)
 
 
 def interval_max_s(led: LeaderPartition) -> float:

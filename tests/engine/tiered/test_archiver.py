@@ -13,9 +13,8 @@ from engine.base.clock import ManualClock
 from engine.base.conditions import TABLE
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
-from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER, SegmentName
+from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER
 from engine.tiered.find_topic import newest_manifest
-from engine.tiered.manifest import PartitionManifest, Segment
 from engine.tiered.owners import EPOCHS_PER_OWNER, Owner, return_ownership, take_over
 from engine.tiered.upload.archiver import Archiver
 from engine.tiered.upload.state import ManifestRecorder, RecordedManifest
@@ -602,36 +601,6 @@ def test_urgent_upload_does_not_wait_for_background_uploads(tmp_path):
         await storage.close()
 
     asyncio.run(run())
-
-
-@pytest.mark.parametrize("is_mixed", [True, False], ids=["mixed", "empty"])
-@pytest.mark.parametrize("is_deleted", [True, False], ids=["deleted", "intact"])
-async def test_unusable_returned_manifest_loses_records_only_if_own_objects_are_gone(
-    tmp_path, is_mixed, is_deleted
-):
-    clock = ManualClock()
-    storage = await open_storage(tmp_path, clock)
-    simulation = Simulation(storage, clock, 1)
-    await simulation.write_and_work(60, 6)
-    await simulation.log.drop_prefix(30)
-    simulation.log.set_config(replace(simulation.config, cleanup_policy=frozenset({"compact"})))
-
-    store, other, manifest = simulation.store, Owner(UUID(int=9), UUID(int=7), "t"), simulation.manifest()
-    number = await take_over(store, TOPIC, other) // EPOCHS_PER_OWNER * MANIFEST_NUMBERS_PER_OWNER + 1
-    mixed = Segment(SegmentName(0, 64, 1000, 1001, 1001), 0, 0)
-    interim = PartitionManifest.empty(PARTITION, 0)  # the new owner has yet to upload its log
-    if is_mixed:
-        interim = replace(manifest, segments=(mixed,), spillovers=(), end_offset=65)
-    name, data = interim.encode(term=1001, number=number)
-    await store.put(PARTITION.manifest_key(name), data, timeout_s=60)
-    if is_deleted:
-        await store.delete([PARTITION.segment_key(manifest.segments[0].name)], timeout_s=60)
-    await return_ownership(store, TOPIC, other)
-    await simulation.write_and_work(10, 8)
-    assert ("archive_not_returned" in [each.kind.name for each in TABLE.active()]) == is_deleted
-    assert (simulation.log.start_offset, simulation.known.end_offset) == (30 if is_deleted else 0, 70)
-    assert mixed not in simulation.manifest().segments
-    await storage.close()
 
 
 async def test_write_cached_records_are_synced_before_they_are_uploaded(tmp_path):
