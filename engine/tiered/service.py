@@ -85,7 +85,7 @@ class ObjectStorage:
         reading = ReadService(broker, bucket.store)
         reading.start()
         self._services.remote_topics = RemoteTopics(broker.controller, reading.bucket)
-        rehydrator = Rehydrator(broker.partitions, reading.reads)
+        rehydrator = Rehydrator(broker.partitions, reading.reads, lambda: reading.bucket(""))
         rehydrator.start()
         cloud_topics = CloudTopics(broker, self._services, bucket)
         cloud_topics.start()

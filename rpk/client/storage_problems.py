@@ -157,7 +157,8 @@ def describe_problem(problem: Json) -> StorageProblem:
             f"records of {_named(problem['partitions'])} cannot be read from the bucket",
             reason,
             "consumers are blocked at these records: restore the object from a backup or an earlier version; if it is lost, move consumers "
-            "past it (rpk group seek) or delete the records up to its end (rpk topic trim-prefix)",
+            "past it (rpk group seek) or delete the records up to its end (rpk topic trim-prefix); "
+            "if the topic is still being downloaded, use the fix that rpk doctor gives for that instead",
             is_fatal=True,
         )
     if kind == "misfits":

@@ -3,21 +3,28 @@
 Compaction must see all records of a key, so these partitions are not served from the bucket. The leader
 re-appends the records at their original offsets before it serves clients, and a new leader resumes at the
 log's end. Loaded when object storage is enabled.
+
+A lost object may hold the latest value or the tombstone of a key, so the download waits for it while the topic
+is compacted. The operator accepts the loss by changing the cleanup policy.
 """
 
 import asyncio
 import logging
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
 from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet, settle
 from engine.partition.errors import PartitionError
-from engine.tiered.conditions import REHYDRATION_FAILED
+from engine.tiered.conditions import REHYDRATION_FAILED, REHYDRATION_SKIPPED
+from engine.tiered.find_topic import newest_name
+from engine.tiered.gaps import Gap, gaps_of
 from engine.wire.error_codes import ErrorCode
 from engine.wire.restored_batches import restored_batches
 
 if TYPE_CHECKING:
+    from engine.objectstore.store import ObjectStore
     from engine.partition.manager import PartitionManager
     from engine.partition.partition import Partition
     from engine.partition.remote import ArchivedRead
@@ -31,10 +38,25 @@ READ_BYTES = 1 << 20
 logger = logging.getLogger(__name__)
 
 
+SKIP_HINT = (
+    "restore the object from a backup or an earlier version; if it is lost, continue without its records: "
+    "rpk topic alter-config {topic} --set cleanup.policy=delete --set retention.ms=-1 --set retention.bytes=-1 "
+    "--set retention.local.target.ms=-1 --set retention.local.target.bytes=-1; "
+    "once every partition is served, restore these configs"
+)
+
+
+class _ObjectLost(OperatingError):
+    """The download of a compacted topic has reached an object that the bucket lacks."""
+
+
 class Rehydrator:
     """The background task that downloads the missing records of recovered compacted partitions."""
 
-    def __init__(self, partitions: "PartitionManager", reads: "ArchivedReads") -> None:
+    def __init__(
+        self, partitions: "PartitionManager", reads: "ArchivedReads", store: Callable[[], "ObjectStore"]
+    ) -> None:
+        self._store = store
         self._partitions = partitions
         self._reads = reads
         self._slots = asyncio.Semaphore(CONCURRENT_PARTITIONS)
@@ -61,7 +83,8 @@ class Rehydrator:
                 await self._rehydrate(partition)
         except (OperatingError, OSError) as error:
             topic, index = partition.topic_partition
-            REHYDRATION_FAILED.report(topic, f"partition {index}: {error}")
+            fix = SKIP_HINT.format(topic=topic) if isinstance(error, _ObjectLost) else None
+            REHYDRATION_FAILED.report(topic, f"partition {index}: {error}", fix=fix)
             await asyncio.sleep(RETRY_S)
         else:
             REHYDRATION_FAILED.clear(partition.topic_partition.topic)
@@ -72,9 +95,7 @@ class Rehydrator:
         log = partition.log
         while partition in self._partitions.incomplete and log.end_offset < log.archived_offset:
             start = log.end_offset
-            read = await self._reads.read(partition, start, READ_BYTES)
-            assert read is not None  # only cloud topics return None, and they are not compacted
-            batches = await asyncio.to_thread(_batches_to_append, read, start, log.archived_offset)
+            batches = await self._download(partition, start)
             if log.end_offset != start:
                 continue
             for batch in batches:
@@ -87,6 +108,31 @@ class Rehydrator:
                 log.end_offset,
             )
             self._partitions.complete(partition)
+
+    async def _download(self, partition: "Partition", start: int) -> list[bytearray]:
+        """Return the batches to append at `start`: empty ones for a lost object that may be skipped."""
+        try:
+            read = await self._reads.read(partition, start, READ_BYTES)
+        except PartitionError as error:
+            gap = await self._gap_at(partition, start)
+            if gap is None:
+                raise
+            cause = f"offsets {start} to {gap.next_offset - 1} are in {gap.key}, which is missing or damaged"
+            if partition.config.compacted:
+                raise _ObjectLost(cause) from error
+            topic, index = partition.topic_partition
+            REHYDRATION_SKIPPED.report(topic, f"partition {index}: {cause}")
+            self._reads.forget_failure(partition)
+            return restored_batches(b"", start, gap.next_offset)
+        assert read is not None  # only cloud topics return None, and they are not compacted
+        return await asyncio.to_thread(_batches_to_append, read, start, partition.log.archived_offset)
+
+    async def _gap_at(self, partition: "Partition", offset: int) -> Gap | None:
+        """Return the gap that contains `offset`, if the bucket proves that there is one. Raises `TieredError`."""
+        store, manifest = self._store(), await self._reads.manifest(partition)
+        gaps = [gap for gap in await gaps_of(store, manifest) if gap.base_offset <= offset < gap.next_offset]
+        # A directory that is not mounted lacks the manifests too.
+        return gaps[0] if gaps and await newest_name(store, manifest.partition) else None
 
 
 def _batches_to_append(read: "ArchivedRead", start: int, limit: int) -> list[bytearray]:

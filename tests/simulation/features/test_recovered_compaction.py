@@ -1,6 +1,7 @@
-"""A recovered compacted topic keeps its records when its cleanup policy becomes `delete` (ADR 40)."""
+"""A recovered compacted topic keeps its intact records when its cleanup policy becomes `delete` (ADR 40)."""
 
 import asyncio
+import re
 
 import pytest
 
@@ -55,5 +56,66 @@ def test_new_leader_keeps_the_recovered_records(is_downloaded):
         await asyncio.sleep(30)
         await run.check(["offsets", "committed"])
         assert "archive_ahead" not in [each.kind.name for each in TABLE.active()]
+
+    run.environment.run(main)
+
+
+async def compacted_topic(run, brokers):
+    run.mode, run.features = "tiered_compacted", set()
+    run.cluster = await run.new_cluster(brokers)
+    await run.cluster.set_property("cloud_storage_enable_segment_merging", value=False)
+    await run.create_topic()
+    await run.fill()
+
+
+def conditions():
+    return {each.kind.name: each for each in TABLE.active()}
+
+
+def test_single_replica_without_remote_reads_finishes_its_download():
+    run = Run(FIRST_SEED)
+
+    async def main():
+        await compacted_topic(run, 1)
+        leader = await recover(run, is_downloaded=False)
+        await run.alter({"cleanup.policy": "delete", "redpanda.storage.mode": "unset"})
+        await run.alter({"redpanda.remote.read": "false", "redpanda.remote.write": "false"})
+        leader.kill()
+        await run.cluster.start([leader.node])
+        await run.check(["offsets", "committed"])
+
+    run.environment.run(main)
+
+
+@pytest.mark.parametrize("brokers", [1, 3])
+def test_hint_for_a_lost_object_costs_only_its_records(brokers):
+    run = Run(FIRST_SEED)
+
+    async def main():
+        await compacted_topic(run, brokers)
+        cluster, objects = run.cluster, run.environment.bucket.objects
+        leader = await recover(run, is_downloaded=False)
+        partitions = leader.cluster.partitions
+        manifest = await partitions.archived.manifest(partitions.replica(TOPIC, 0))
+        lost = manifest.segments[len(manifest.segments) // 2]
+        assert manifest.start_offset < lost.base_offset < lost.next_offset < manifest.end_offset
+        del objects[manifest.partition.segment_key(lost.name)]
+        await asyncio.sleep(60)
+        assert partitions.incomplete, "a compacted topic waits for the object"
+        stall = conditions()["rehydration_failed"]
+        assert str(lost.name) in stall.cause
+
+        await run.alter(dict(re.findall(r"--set ([\w.]+)=([\w-]+)", stall.fix)))
+        model = run.topic.partitions[0]
+        # A key whose latest record is lost may have an earlier value.
+        gone = {each.key for each in model.committed(lost.base_offset, lost.next_offset)}
+        model.keys_in_flight = tuple(gone)
+        await run.check(["offsets", "committed"])
+        await run.alter({"cleanup.policy": "compact"})
+        leader.kill()
+        await cluster.start([leader.node])
+        await run.check(["offsets", "committed"])
+        assert "rehydration_failed" not in conditions()
+        assert f"{lost.base_offset} to {lost.next_offset - 1}" in conditions()["rehydration_skipped"].cause
 
     run.environment.run(main)
