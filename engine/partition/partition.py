@@ -706,6 +706,10 @@ class Partition:
         transactions = self.producers.transactions
         return [] if transactions is None else transactions.aborted.between(start, end)
 
+    def live_producers(self) -> list[int] | None:
+        """Return the ids of the producers that have not expired, or None while the state is incomplete."""
+        return None if self._is_stale or self.producers.omits_unreadable else self.producers.ids()
+
     def expire_producers(self, older_than_ms: int) -> int:
         """Expire the producers that have been idle for `older_than_ms`, and return their number."""
         if producer_replay.has_regained_records(self.log, self.producers) or (

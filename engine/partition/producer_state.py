@@ -125,6 +125,9 @@ class ProducerStates:
     def get(self, producer_id: int) -> ProducerEntry | None:
         return self._entries.get(producer_id)
 
+    def ids(self) -> list[int]:
+        return list(self._entries)
+
     def items(self) -> list[tuple[int, ProducerEntry]]:
         return list(self._entries.items())
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 from engine.base.agenda import Agenda
 from engine.base.clock import Clock, expiry_ms
 from engine.partition.open_transactions import OpenTransactions
+from engine.storage.compactor import note_expired_producers
 
 if TYPE_CHECKING:
     from engine.partition.partition import Partition
@@ -57,7 +58,9 @@ class ProducerUpkeep:
         self._open_transactions.check(partitions, self._clock.monotonic())
         expired = 0
         for partition in partitions:
-            expired += partition.expire_producers(older_than_ms)
+            if count := partition.expire_producers(older_than_ms):
+                expired += count
+                note_expired_producers(partition.log)
             log_id = partition.log.log_id
             self._recount(log_id)
             # An open transaction may have to be reported, and the state is reloaded after a repair.

@@ -5,16 +5,19 @@ contain no open transaction (`Compactor`). It then writes and syncs each group o
 file, oldest first. Between its bounded steps, the log's owner swaps in the finished files and other logs are
 served.
 
-Kept: batch boundaries and offsets; each producer's last five batches (emptied if necessary), for their
+Kept: batch boundaries and offsets; each live producer's last five batches (emptied if necessary), for their
 sequence numbers; the end of the compacted range, as an empty batch so that consumers reach it; transaction
 markers while their transaction has data; and markers and tombstones until their delete horizon has passed and
 every replica has them.
+
+An expired producer keeps only its last batch, and only while a replica could otherwise rebuild its state from
+an earlier one, and then reject its next sequence number.
 
 Dropped: records superseded within the compacted range, records without a key, and aborted records.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 
 from engine.storage import layout
 from engine.storage.compaction_keys import RECORD_COST, LatestRecords, Work
@@ -33,7 +36,11 @@ _INT64_MAX = 2**63 - 1
 RETRIED_BATCHES = 5
 """An idempotent producer may resend this many of its latest batches."""
 _RETRY_MS = 86_400_000
-"""The delay before retained tombstones and markers are checked again, if the topic sets no delete retention."""
+
+
+def recheck_ms(now_ms: int, delete_retention_ms: int | None) -> int:
+    """Return when a round looks again for tombstones, markers and empty batches that can be removed."""
+    return min(now_ms + (delete_retention_ms or _RETRY_MS), _INT64_MAX)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,9 +73,16 @@ class CompactionJob:
     """Whether markers and tombstones are removed after their delete horizon."""
     removes_below: int = _INT64_MAX
     """Markers and tombstones at or above this offset are always kept."""
+    producers: list[int] | None = None
+    """The ids of the producers that have not expired. None means unknown: none counts as expired."""
+    replicated_below: int = _INT64_MAX
+    """Every replica has the log below this offset."""
+    recheck_ms: int = 0
+    """The horizon to report for an expired producer's batch at or above `replicated_below`."""
 
     def to_json(self) -> dict[str, object]:
-        return asdict(self)
+        # `asdict` would copy the ids one by one, on the event loop.
+        return asdict(replace(self, producers=None)) | {"producers": self.producers}
 
     @classmethod
     def from_json(cls, data: dict[str, object]) -> "CompactionJob":
@@ -349,6 +363,11 @@ class _Rewriter:
         self._keys = keys
         self._latest = latest
         self._last_batches = last_batches
+        self._live = set(last_batches if job.producers is None else job.producers)
+        self._replicated_below = job.replicated_below
+        self._recheck_ms = job.recheck_ms
+        self._with_records: set[int] = set()
+        """Producers of which records were kept."""
         self._aborted = aborted
         self._with_data: set[int] = set()
         """Producers of transactions whose marker is still to come."""
@@ -359,13 +378,12 @@ class _Rewriter:
         if header.base_offset > self._latest:
             return batch
         if header.record_count == 0:
-            return batch if self._is_recent_batch_of_producer(header) else None
+            return batch if self._keeps_empty(header) else None
         if self._aborted.includes(header):
-            return rebuild_batch(header, []) if self._is_recent_batch_of_producer(header) else None
+            return rebuild_batch(header, []) if self._keeps_empty(header) else None
         records = _records(batch)
         if records is None:
-            if header.is_transactional:
-                self._with_data.add(header.producer_id)
+            self._note_records_kept(header)
             return batch
         if header.is_control:
             if header.producer_id in self._with_data:
@@ -379,10 +397,14 @@ class _Rewriter:
                 kept += 1
                 tombstones = tombstones or (record.value is None and record.offset <= self._latest)
         if not kept:
-            return rebuild_batch(header, []) if self._is_recent_batch_of_producer(header) else None
+            return rebuild_batch(header, []) if self._keeps_empty(header) else None
+        self._note_records_kept(header)
+        return self._apply_delete_horizon(header, batch, kept, waiting=tombstones)
+
+    def _note_records_kept(self, header: BatchHeader) -> None:
+        self._with_records.add(header.producer_id)
         if header.is_transactional:
             self._with_data.add(header.producer_id)
-        return self._apply_delete_horizon(header, batch, kept, waiting=tombstones)
 
     def _apply_delete_horizon(
         self, header: BatchHeader, batch: memoryview, kept: int, *, waiting: bool
@@ -400,7 +422,7 @@ class _Rewriter:
             if not started and horizon <= self._now_ms:
                 if header.is_control and header.next_offset <= self._removes_below:
                     return None
-                due = min(self._now_ms + (self._delete_retention_ms or _RETRY_MS), _INT64_MAX)
+                due = recheck_ms(self._now_ms, self._delete_retention_ms)
             self.horizon_ms = min(self.horizon_ms or due, due)
         if kept == header.record_count and not started:
             return batch
@@ -413,8 +435,19 @@ class _Rewriter:
             (record for record in iter_records(batch) if header.is_control or self._keeps(before, record)),
         )
 
-    def _is_recent_batch_of_producer(self, header: BatchHeader) -> bool:
-        return header.base_offset in self._last_batches.get(header.producer_id, ())
+    def _keeps_empty(self, header: BatchHeader) -> bool:
+        """Return whether a batch without records stays for its sequence numbers."""
+        latest = self._last_batches.get(header.producer_id, [])
+        if header.producer_id in self._live:
+            return header.base_offset in latest
+        if header.base_offset not in latest[-1:]:
+            return False
+        if header.producer_id in self._with_records:
+            return True
+        if header.next_offset <= self._replicated_below:
+            return False
+        self.horizon_ms = min(self.horizon_ms or self._recheck_ms, self._recheck_ms)
+        return True
 
     def _keeps(self, header: BatchHeader, record: Record) -> bool:
         if record.offset > self._latest:

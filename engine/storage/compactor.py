@@ -24,6 +24,7 @@ from engine.storage.compaction import (
     CompactionResult,
     CompactionRounds,
     SegmentInput,
+    recheck_ms,
     remove_outputs,
 )
 from engine.storage.compaction_plan import (
@@ -100,6 +101,21 @@ def compaction_due_ms(log: Log) -> int | None:
         min_dirty_ratio=config.min_cleanable_dirty_ratio,
         horizon_ms=0 if _has_remote_copy(log) else log.horizon_ms,
     )
+
+
+def note_expired_producers(log: Log) -> None:
+    """Schedule a round that drops the empty batches of expired producers, even if the log gets no more writes."""
+    if log.config.compacted:
+        log.horizon_ms = min(log.horizon_ms or _recheck_ms(log), _recheck_ms(log))
+        log.context.changed(log)
+
+
+def _recheck_ms(log: Log) -> int:
+    return recheck_ms(expiry_ms(log.context.clock), log.config.delete_retention_ms)
+
+
+def _live_producers(log: Log) -> list[int] | None:
+    return None if log.transactions is None else log.transactions.live_producers()
 
 
 def _has_remote_copy(log: Log) -> bool:
@@ -199,13 +215,14 @@ class Compactor:
     async def _compact(self, log: Log, confirm: Confirm | None) -> bool:
         """Run one round and return whether it completed. Raises `OSError` or `StorageError`."""
         config = log.config
-        removes_below = await self._removable_below(log) if self._may_compact(log) else 0
+        replicated_below = await self._replicated_below(log) if self._may_compact(log) else 0
         segments = self._segments(log) if self._may_compact(log) else []
         if not segments or log in self._swapper.unfinished or log in self._abandoned:
             return False
         generation = log.generation
         inputs = {segment.base_offset: segment for segment in segments}
-        job: dict[str, object] | None = self._job(log, segments, removes_below).to_json()
+        planned = self._job(log, segments, replicated_below)
+        job: dict[str, object] | None = planned.to_json()
         if log.has_cached_records and log.recovery_offset < log.durable_offset:
             # The job acts on transaction markers beyond its segments, which a power cut must not take back.
             await self._checkpointer.run()
@@ -220,6 +237,8 @@ class Compactor:
                         break
                 if result.done:
                     self._failures.pop(log, None)
+                    if set(planned.producers or ()).difference(_live_producers(log) or ()):
+                        note_expired_producers(log)  # during the round, whose result replaced the horizon
                     return True
         except (OSError, StorageError):
             await self._abandon(log)
@@ -269,14 +288,12 @@ class Compactor:
             horizon_ms=0 if _has_remote_copy(log) else log.horizon_ms,
         )
 
-    async def _removable_below(self, log: Log) -> int:
-        """Return the offset below which expired markers and tombstones may be removed.
+    async def _replicated_below(self, log: Log) -> int:
+        """Return an offset below which every replica has the log. They are asked only once the horizon has passed.
 
-        A copy that has not received them still has the records that they delete, and would resurrect those.
-        This includes the earlier copies of segments in object storage.
+        A replica that misses a marker or tombstone would resurrect the records that it deletes. One that
+        misses a producer's last batch would expect the wrong sequence number.
         """
-        if _has_remote_copy(log):
-            return 0
         if log.copies is None:
             return log.end_offset
         # Only in the clean part: a replica that joins during the round must not copy a record and then miss its tombstone.
@@ -287,7 +304,8 @@ class Compactor:
         topic, index = log.partition
         if await log.copies.all_have_log_below(offset):
             return offset
-        TOMBSTONES_KEPT.report(topic, f"a replica of partition {index} has not confirmed offset {offset}")
+        if not _has_remote_copy(log):
+            TOMBSTONES_KEPT.report(topic, f"a replica of partition {index} has not confirmed offset {offset}")
         return 0
 
     def _segments(self, log: Log) -> list[Segment]:
@@ -305,11 +323,12 @@ class Compactor:
             : round_length(sizes, log.cleaned_offset, self._context.config.compaction_round_bytes)
         ]
 
-    def _job(self, log: Log, selected: list[Segment], removes_below: int) -> CompactionJob:
+    def _job(self, log: Log, selected: list[Segment], replicated_below: int) -> CompactionJob:
         config = self._context.config
         end = log.segments[len(selected)].base_offset
         first_dirty = max(log.cleaned_offset, log.local_start_offset)
         transactions = log.transactions
+        now_ms = expiry_ms(self._context.clock)
         return CompactionJob(
             directory=log.directory,
             segments=[
@@ -322,11 +341,16 @@ class Compactor:
             aborted=None
             if transactions is None
             else [tuple(transaction) for transaction in transactions.all_aborted(log.cleaned_offset, end)],
-            now_ms=expiry_ms(self._context.clock),
+            now_ms=now_ms,
             delete_retention_ms=log.config.delete_retention_ms,
             map_bytes_max=config.compaction_map_bytes_max // SIZE_CLASSES,
             step_bytes=config.compaction_step_bytes,
-            removes_below=removes_below,
+            # Earlier copies of segments in object storage still have the records that these delete.
+            removes_below=0 if _has_remote_copy(log) else replicated_below,
+            producers=_live_producers(log),
+            replicated_below=replicated_below,
+            # Frequent rounds must not postpone the horizon for ever.
+            recheck_ms=log.horizon_ms if log.horizon_ms > now_ms else _recheck_ms(log),
         )
 
     # --- working ---

@@ -72,7 +72,7 @@ class LogTruncator(Protocol):
 
 
 class LogTransactions(Protocol):
-    """The transaction state of a log, which its partition provides."""
+    """The transaction and producer state of a log, which its partition provides."""
 
     @property
     def last_stable_offset(self) -> int:
@@ -80,6 +80,9 @@ class LogTransactions(Protocol):
 
     def all_aborted(self, start: int, end: int) -> Sequence[tuple[int, int, int]]:
         """Return the aborted transactions that overlap [start, end), as (producer id, first offset, marker offset)."""
+
+    def live_producers(self) -> list[int] | None:
+        """Return the ids of the producers that have not expired, or None if some may be unknown."""
 
 
 class LogReplicas(Protocol):
@@ -256,7 +259,7 @@ class Log:
         self.cleaned_offset = start_offset
         """The offset up to which the log is compacted. No records of aborted transactions remain below it."""
         self.horizon_ms = 0
-        """The earliest delete horizon of a retained tombstone (wall ms), or 0 if there is none."""
+        """When compaction may next remove a tombstone or an expired producer's batch (wall ms), or 0 for never."""
         self.on_durable: Callable[[Log], None] | None = None
         """Called on the loop when durable_offset rose."""
         self.on_failure: Callable[[Log, StorageError], None] | None = None

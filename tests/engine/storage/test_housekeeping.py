@@ -355,7 +355,9 @@ async def test_aborted_records_are_removed_and_supersede_nothing(tmp_path):
     before = records_of(log)
     await storage.housekeep()
     assert records_of(log) == before  # without transaction state, nothing is compacted
-    log.transactions = SimpleNamespace(last_stable_offset=6, all_aborted=lambda _start, _end: [(1, 1, 2)])
+    log.transactions = SimpleNamespace(
+        last_stable_offset=6, all_aborted=lambda _start, _end: [(1, 1, 2)], live_producers=lambda: None
+    )
     await storage.housekeep()
     assert [(r.key, r.value) for r in records_of(log)] == [
         (b"k", b"committed"),
