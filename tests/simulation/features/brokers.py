@@ -84,6 +84,7 @@ class Broker(Process):
         self.is_serving = False
         self._loop, self._hub, self._founders = environment.loop, hub, founders
         self._apps, self._idle = {}, []
+        self._client_id = "raw"
         self._ended = self._loop.create_future()
         self._shard = self.run(
             lambda: Shard(
@@ -131,6 +132,12 @@ class Broker(Process):
         if not self.is_serving:
             raise Unavailable(f"{self.name} is down")
 
+    def reconnect(self, client_id):
+        """Close the idle Kafka connections, and send later requests as another client."""
+        self._client_id = client_id
+        while self._idle:
+            self.run(self._idle.pop().close)
+
     async def request(self, api, version, body):
         """Send a Kafka request, and return the decoded response."""
         await self._reach()
@@ -139,7 +146,7 @@ class Broker(Process):
         self._idle = [each for each in self._idle if not each.is_closed]
         connection = self._idle.pop() if self._idle else self.run(_Connection, self.kafka.server)
         response = self._loop.create_future()
-        self.run(connection.send, frame(api, version, body), response)
+        self.run(connection.send, frame(api, version, body, self._client_id), response)
         data = await self._wait(response)
         self._idle.append(connection)
         return cold.decode_response(api, version, data, 5 if is_flexible(api, version) else 4)
@@ -154,6 +161,7 @@ class Broker(Process):
         suffix=b"",
         accept=b"*/*",
         content_type=b"application/json",
+        parse=json.loads,
     ):
         """Send an HTTP request with a JSON body, and return the decoded response."""
         await self._reach()
@@ -183,4 +191,4 @@ class Broker(Process):
         content = b"".join(each.get("body", b"") for each in sent)
         if sent[0]["status"] >= 300:
             raise Unavailable(f"{method} {url}: {sent[0]['status']} {content.decode()}")
-        return json.loads(content or "null")
+        return parse(content or b"null")

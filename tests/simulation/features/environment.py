@@ -18,6 +18,7 @@ from pyiceberg.schema import Schema
 from pyiceberg.table.snapshots import MetadataLogEntry, Snapshot, SnapshotLogEntry
 
 from engine.base.conditions import TABLE as CONDITIONS
+from engine.metrics.histogram import LatencyHistogram
 from engine.node import shard
 from engine.node.cluster import Cluster
 from engine.node.settings import storage_config
@@ -37,7 +38,7 @@ async def _nothing(*_arguments):
 
 
 def _idle_monitor(*_arguments):
-    return SimpleNamespace(start=lambda *_: None, stop=_nothing, delays=None)
+    return SimpleNamespace(start=lambda *_: None, stop=_nothing, delays=LatencyHistogram())
 
 
 def _small_files(*arguments):
