@@ -158,7 +158,7 @@ def describe_problem(problem: Json) -> StorageProblem:
             reason,
             "consumers are blocked at these records: restore the object from a backup or an earlier version; if it is lost, move consumers "
             "past it (rpk group seek) or delete the records up to its end (rpk topic trim-prefix); "
-            "if the topic is still being downloaded, use the fix that rpk doctor gives for that instead",
+            "neither works during a download: see the finding about that download in rpk doctor",
             is_fatal=True,
         )
     if kind == "misfits":
