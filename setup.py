@@ -98,6 +98,7 @@ HOT_MODULES: list[str] = [
     "engine.storage.wal",
     "engine.storage.wal_frame",
     "engine.storage.wal_writer",
+    "engine.storage.write_path",
 ]
 SHARED_MODULE = "engine._cython"
 """Cython's support code for functions, generators and memory views, which every module would otherwise repeat."""

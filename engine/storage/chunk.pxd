@@ -19,9 +19,8 @@ cdef class Chunk:
     cdef public long long end_offset
     cdef public bint is_open
     cdef public bytes deferred
-    cdef public bint direct
     cdef public bint cached
-    cdef public bint held
+    cdef public object path
 
     @cython.locals(payload=object)
     cpdef tuple entry(self)

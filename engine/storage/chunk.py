@@ -8,6 +8,7 @@ from engine.storage.disk import Buffer
 from engine.storage.segment import Segment
 from engine.storage.sync_guard import SyncGuard
 from engine.storage.wal_frame import Entry
+from engine.storage.write_path import FRAMED
 
 
 class FlushedLog(Protocol):
@@ -44,11 +45,10 @@ class Chunk:
         "buffers",
         "cached",
         "deferred",
-        "direct",
         "end_offset",
-        "held",
         "is_open",
         "log",
+        "path",
         "position",
         "segment",
         "size",
@@ -63,14 +63,12 @@ class Chunk:
         self.size = 0
         self.end_offset = base_offset
         self.is_open = True
+        self.path = FRAMED
+        """Chosen when its flush starts."""
         self.deferred: bytes | None = None
-        """A copy of the batches for the log's tail, if the flush writes only a frame and not the segment."""
+        """The copy of the batches for the log's tail, if the path is `TAIL`."""
         self.cached = False
         """Whether its flush may leave it unsynced."""
-        self.held = False
-        """Whether its flush writes only the segment, and leaves the sync to `HeldChunks`."""
-        self.direct = False
-        """Whether its flush synced the segment instead of writing a frame."""
 
     def entry(self) -> Entry:
         """Return the content of the chunk's frame."""

@@ -20,7 +20,6 @@ cdef class Flush:
     cdef set _blocked
     cdef object _config
     cdef dict _created
-    cdef long long _direct_count
     cdef object _disk
     cdef list _done
     cdef list _failures
@@ -36,10 +35,8 @@ cdef class Flush:
     @cython.locals(began=double, chunk=chunk_room.Chunk)
     cpdef run(self, FlushResult result)
 
-    @cython.locals(direct=bint, segment=segment_room.Segment)
+    @cython.locals(segment=segment_room.Segment)
     cdef _write(self, chunk_room.Chunk chunk)
-
-    cdef bint _goes_direct(self, chunk_room.Chunk chunk) except -1
 
     @cython.locals(segment=segment_room.Segment)
     cdef _write_segment(self, chunk_room.Chunk chunk)

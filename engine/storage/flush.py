@@ -1,11 +1,10 @@
 """One group commit that may write segments, create files and handle errors.
 
-Each chunk that is not `deferred` is written to its segment's page cache, and then all become durable together.
-Small chunks go to the write-ahead log as frames, in one durable write. A large chunk is "direct": its segment
-is synced instead. All these syncs run concurrently, because the file system merges them into one journal
-commit.
+Each chunk is written as its `WritePath` says, and then all become durable together: the frames in one durable
+write, and the direct chunks by syncs of their segments. All these syncs run concurrently, because the file system
+merges them into one journal commit.
 
-It runs on the flusher thread. Write caching skips the sync of the frames, and for a `held` chunk also its frame.
+It runs on the flusher thread. Write caching skips the sync of the frames.
 """
 
 import time
@@ -13,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import PurePosixPath
 
+from engine.base.errors import invariant
 from engine.storage.chunk import Chunk, FlushedLog
 from engine.storage.config import StorageConfig
 from engine.storage.disk import Disk, Syncs, error_of
@@ -25,6 +25,7 @@ from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protect
 from engine.storage.segment import Segment
 from engine.storage.wal import Wal
 from engine.storage.wal_frame import Entry
+from engine.storage.write_path import DIRECT, HELD, TAIL
 
 _PARALLEL_FROM = 16
 _DIRECTORY_THREADS = 8
@@ -58,7 +59,6 @@ class Flush:
         "_blocked",
         "_config",
         "_created",
-        "_direct_count",
         "_disk",
         "_done",
         "_failures",
@@ -105,7 +105,6 @@ class Flush:
         """Logs whose new segments might not be found after a power cut."""
         self._unsynced: dict[FlushedLog, tuple[Chunk, OpenFile]] = {}
         """Direct chunks that are written but not yet synced, at most one per log."""
-        self._direct_count = 0
 
     def run(self, result: FlushResult) -> None:
         """Make the chunks and puts of `result` durable, and record in it which of them failed."""
@@ -117,7 +116,7 @@ class Flush:
                 log.is_busy = False  # or each such write would need these syncs
             self._sync_held()
         for chunk in chunks:
-            chunk.held = chunk.held and result.may_cache and self._held.admits(chunk.log)
+            invariant(result.may_cache or chunk.path is not HELD, "a durable flush holds no chunk")
             self._write(chunk)
         if self._created:
             self._sync_created()
@@ -144,12 +143,11 @@ class Flush:
         if earlier is not None and earlier is not segment:
             # A segment must not survive a power cut without its predecessor.
             self._sync_created()
-        direct = not chunk.deferred and self._goes_direct(chunk)
-        if chunk.held and not direct and self._held.size + chunk.size > self._config.held_bytes_max:
+        if chunk.path is HELD and self._held.size + chunk.size > self._config.held_bytes_max:
             self._sync_held()
         if log in self._blocked:
             return
-        if chunk.deferred:
+        if chunk.path is TAIL:
             self._logged.append(chunk)
             return
         try:
@@ -161,28 +159,17 @@ class Flush:
             return
         if not segment.on_disk:
             self._created[log] = segment
-            if direct:
+            if chunk.path is DIRECT:
                 self._segment_markers.append(
                     (log.log_id, segment.base_offset, chunk.position, chunk.base_offset, b"")
                 )
-        if direct:
-            self._direct_count += 1
+        if chunk.path is DIRECT:
             self._unsynced[log] = (chunk, file)
-        elif chunk.held:
+        elif chunk.path is HELD:
             self._held.add(chunk)
             self._done.append(chunk)
         else:
             self._logged.append(chunk)
-
-    def _goes_direct(self, chunk: Chunk) -> bool:
-        config = self._config
-        if chunk.cached:
-            return chunk.size >= config.direct_cached_bytes or self._wal.is_bypassed
-        return (
-            (chunk.size >= config.direct_write_bytes and self._direct_count < config.direct_logs_max)
-            or chunk.size >= config.direct_always_bytes
-            or self._wal.is_bypassed
-        )
 
     def _write_segment(self, chunk: Chunk) -> OpenFile:
         log, segment = chunk.log, chunk.segment
@@ -265,7 +252,6 @@ class Flush:
         """Wait for the syncs of direct chunks, and record each as done or failed."""
         for (chunk, _), error in zip(self._unsynced.values(), syncs(), strict=True):
             if error is None:
-                chunk.direct = True
                 self._done.append(chunk)
             else:
                 self._fail(chunk.log, error)

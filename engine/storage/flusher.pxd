@@ -4,6 +4,7 @@ cimport engine.storage.chunk as chunk_room
 cimport engine.storage.flush as flush_room
 cimport engine.storage.log_tail as log_tail
 cimport engine.storage.wal as wal_module
+cimport engine.storage.write_path as write_path
 
 
 cdef class Flusher:
@@ -11,7 +12,6 @@ cdef class Flusher:
     cdef object _config
     cdef long long _deferred_bytes_max
     cdef list _due_jobs
-    cdef long long _held_bytes_min
     cdef dict _holding
     cdef tuple _in_flight
     cdef bint _is_stopped
@@ -42,9 +42,12 @@ cdef class Flusher:
     @cython.locals(result=flush_room.FlushResult, write=wal_module.WalWrite)
     cdef _start_flush(self)
 
-    @cython.locals(began=double, chunk=chunk_room.Chunk, result=flush_room.FlushResult, available="long long",
-                   bytes_max="long long", needed="long long")
+    @cython.locals(began=double, chunk=chunk_room.Chunk, result=flush_room.FlushResult, bytes_max="long long")
     cdef flush_room.FlushResult _take(self)
+
+    @cython.locals(chunk=chunk_room.Chunk, available="long long", needed="long long", holding_count="long long",
+                   direct_count="long long", is_holding=bint)
+    cdef _choose_paths(self, flush_room.FlushResult result)
 
     cdef bint _can_defer(self, chunk_room.Chunk chunk) except -1
 

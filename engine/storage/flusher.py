@@ -16,23 +16,23 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any, TypeVar
 
-# A module, not names: its .pxd file binds the same names to C when compiled.
+# Modules, not names: their .pxd files bind the same names to C when compiled.
 import engine.storage.log_tail as log_tail
+import engine.storage.write_path as write_path
 from engine.storage.chunk import Chunk, FlushedLog
-from engine.storage.config import KIB, MIB, StorageConfig
+from engine.storage.config import MIB, StorageConfig
 from engine.storage.disk import PlainWrite, error_of
 from engine.storage.errors import StorageError
 from engine.storage.flush import Flush, FlushResult
-from engine.storage.held_chunks import HeldChunks
+from engine.storage.held_chunks import LOGS_MAX, HeldChunks
 from engine.storage.key_value import Put
 from engine.storage.wal import Wal, WalWrite
 from engine.storage.wal_writer import WalWriter
+from engine.storage.write_path import DIRECT, HELD, TAIL, TAIL_CHUNK_BYTES
 
 T = TypeVar("T")
 _Job = tuple[Callable[[], Any], "asyncio.Future[Any]"]
 
-DEFERRED_BYTES_MAX = 32 * KIB
-"""From this size on, copying a chunk costs more than writing it to its segment at once."""
 LOOP_FRAME_BYTES_MAX = 2 * MIB
 """The most record bytes that the loop copies into the frames of one flush."""
 _SYNCED = PlainWrite.SYNCED
@@ -50,7 +50,6 @@ class Flusher:
         "_config",
         "_deferred_bytes_max",
         "_due_jobs",
-        "_held_bytes_min",
         "_holding",
         "_in_flight",
         "_is_stopped",
@@ -93,10 +92,9 @@ class Flusher:
         self.wal = wal
         self.held = HeldChunks(tails.disk, tails.files)
         self._holding = self.held.by_log
-        self._held_bytes_min = config.held_bytes_min
         self._tails = tails
         self._config = config
-        self._deferred_bytes_max = min(DEFERRED_BYTES_MAX, config.direct_write_bytes)
+        self._deferred_bytes_max = min(TAIL_CHUNK_BYTES, config.direct_write_bytes)
         self._loop = loop
         self._on_flushed = on_flushed
         self._on_crash = on_crash
@@ -191,36 +189,50 @@ class Flusher:
         result = FlushResult(self.puts, began - self._waits_since)
         self.puts, self._waits_since = [], began
         bytes_max = self._config.flush_bytes_max
-        available = self._tails.available_bytes()
         for chunk in self.queue:
             chunk.is_open = False
-            needed = log_tail.block_bytes(chunk.position, chunk.size)
             # A new segment's first frame is durable, so that recovery notices if its file disappears.
             chunk.cached = chunk.log.config.write_caching and chunk.segment.on_disk
             result.may_cache = result.may_cache and chunk.cached
-            if chunk.cached and chunk.size >= self._held_bytes_min:
-                chunk.held = chunk.log.is_busy or chunk.size >= self._config.busy_cached_bytes
-            if needed < available and chunk.size < self._deferred_bytes_max and self._can_defer(chunk):
-                chunk.deferred = b"".join(chunk.buffers)
-                available -= needed
             result.done.append(chunk)
             result.size += chunk.size
             if result.size >= bytes_max and not self._due_jobs:
                 break
         del self.queue[: len(result.done)]
+        self._choose_paths(result)
         return result
+
+    def _choose_paths(self, result: FlushResult) -> None:
+        available = self._tails.available_bytes()
+        holding_count, direct_count = len(self._holding), 0
+        for chunk in result.done:
+            needed = log_tail.block_bytes(chunk.position, chunk.size)
+            is_holding = result.may_cache and chunk.log in self._holding
+            chunk.path = write_path.choose_path(
+                self._config,
+                chunk.size,
+                chunk.cached,
+                chunk.cached and chunk.log.is_busy,
+                is_holding or (result.may_cache and holding_count < LOGS_MAX),
+                needed < available and self._can_defer(chunk),
+                self.wal.is_bypassed,
+                direct_count,
+            )
+            if chunk.path is TAIL:
+                chunk.deferred = b"".join(chunk.buffers)
+                available -= needed
+            elif chunk.path is DIRECT:
+                direct_count += 1
+            elif chunk.path is HELD and not is_holding:
+                holding_count += 1
 
     def _can_defer(self, chunk: Chunk) -> bool:
         """Return whether the chunk's segment write can be deferred.
 
         The segment must be active, or a later chunk of the same log could be written first.
         """
-        log, segment = chunk.log, chunk.segment
-        if not segment.is_active or not segment.on_disk or (self._blocked and log in self._blocked):
-            return False
-        if chunk.held:
-            return False
-        return not self.wal.is_bypassed
+        segment = chunk.segment
+        return segment.is_active and segment.on_disk and not (self._blocked and chunk.log in self._blocked)
 
     def _plan_write(self, result: FlushResult) -> WalWrite | None:
         """Return the one write that the flush consists of, or None if it needs other calls too."""
@@ -228,7 +240,7 @@ class Flusher:
             return None
         entries = []
         for chunk in result.done:
-            if chunk.deferred is None:
+            if chunk.path is not TAIL:
                 return None
             entries.append(chunk.entry())
         if result.puts:
@@ -312,7 +324,7 @@ class Flusher:
         if self._jobs or self._due_jobs or self._is_stopped or flushed.failures or flushed.puts:
             return False
         for chunk in flushed.done:
-            if chunk.deferred:
+            if chunk.path is TAIL:
                 return False
         return bool(self.queue) and self.queue[0].size >= self._deferred_bytes_max
 

@@ -10,13 +10,14 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple, TypeVar
 
+from engine.base.errors import invariant
 from engine.storage.chunk import Chunk, FlushedLog
 from engine.storage.disk import Disk
 from engine.storage.open_files import OpenFiles
 from engine.storage.wal_frame import Entry
 
 AnyLog = TypeVar("AnyLog", bound=FlushedLog)
-_LOGS_MAX = 8
+LOGS_MAX = 8
 """The maximum number of logs with held chunks. A durable write waits for their syncs, so these must all run at once."""
 
 
@@ -39,16 +40,15 @@ class HeldChunks:
         """Only logs that have held chunks."""
         self.size = 0
 
-    def admits(self, log: FlushedLog) -> bool:
-        """Return whether the log may add a chunk."""
-        return log in self.by_log or len(self.by_log) < _LOGS_MAX
-
     def add(self, chunk: Chunk) -> None:
         """Keep a copy of a written chunk. Its buffers may be parts of much larger requests."""
         log_id, base, position, offset, payload = chunk.entry()
         held = Held((log_id, base, position, offset, bytes(payload)), chunk.end_offset, chunk.segment.path)
         with self._lock:
-            self.by_log[chunk.log] = (*self.by_log.get(chunk.log, ()), held)
+            before = self.by_log.get(chunk.log, ())
+            invariant(not before or before[-1].path == held.path, "a log holds chunks of one segment")
+            invariant(before or len(self.by_log) < LOGS_MAX, "too many logs hold chunks")
+            self.by_log[chunk.log] = (*before, held)
             self.size += chunk.size
 
     def of(self, log: FlushedLog, upto: int | None = None) -> list[Held]:

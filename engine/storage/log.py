@@ -47,6 +47,7 @@ from engine.storage.snapshot_writer import SnapshotWriter
 from engine.storage.snapshots import Snapshot, read_newest
 from engine.storage.space import Space
 from engine.storage.sync_guard import SyncGuard
+from engine.storage.write_path import DIRECT
 from engine.wire.batch_header import BatchHeader
 from engine.wire.records import newest_timestamp
 
@@ -507,7 +508,7 @@ class Log:
         self.durable_offset = chunk.end_offset
         self.durable_segment = segment
         self.durable_position = position
-        if chunk.direct:
+        if chunk.path is DIRECT:
             segment.synced_bytes = position
         if segment is not self.active and self.active.base_offset == chunk.end_offset:
             # It was sealed during the flush, and no append may follow to mark it as complete.
@@ -964,7 +965,7 @@ def advance_logs(chunks: list[Chunk], wrote_cached: Callable[[Log, int], None]) 
         if log.error is None or not log.state.has_ended:
             log.flushed(chunk)
             advanced[log] = None
-            if chunk.cached and not chunk.direct:
+            if chunk.cached and chunk.path is not DIRECT:
                 wrote_cached(log, chunk.size)
     return advanced
 

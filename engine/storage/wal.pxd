@@ -54,6 +54,7 @@ cdef class Wal:
 
     cpdef bint needs_full_sync(self, WalWrite write) except -1
 
+    @cython.locals(oldest=WalWrite)
     cpdef complete(self, WalWrite write)
 
 

@@ -284,6 +284,8 @@ class Wal:
         """Record that the planned write succeeded, and return the LSN after it."""
         assert self._active is not None
         if write.is_cached:
+            oldest = self._oldest_unsynced() or write
+            assert oldest.handle == write.handle, "unsynced frames are in one file"
             self._unsynced.append(write)
         self._active.end = write.end
         self.lsn = write.lsn
