@@ -291,6 +291,9 @@ class Checkpointer:
 
     def _row(self, log: Log) -> tuple[str, int]:
         """Return the log's encoded entry and the file version that it requires."""
+        failed_at = None
+        if log.state.has_stopped or log.pinned_lsn >= 0:
+            failed_at = self._context.flusher.held.end_before(log, log.durable_offset)
         key = (
             log.local_start_offset,
             log.recovery_base,
@@ -300,16 +303,15 @@ class Checkpointer:
             log.cleaned_offset,
             log.segments_version,
             log.epochs.latest,
-            not log.state.has_stopped,
+            failed_at,
         )
         cached = self._rows.get(log.log_id)
         if cached is not None and cached[0] == key:
             return cached[1:]
         state = log_state(log)
         state.facts = self.facts.get(log.log_id, {})
-        if log.state.has_stopped or log.pinned_lsn >= 0:
-            end = self._context.flusher.held.end_before(log, log.durable_offset)
-            state.facts = {**state.facts, FAILED_AT: end}
+        if failed_at is not None:
+            state.facts = {**state.facts, FAILED_AT: failed_at}
         row = state.encode()
         self._rows[log.log_id] = (key, row, state.version)
         return row, state.version

@@ -5,6 +5,7 @@ from typing import Any, Protocol
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.disk import Buffer
+from engine.storage.errors import StorageError
 from engine.storage.segment import Segment
 from engine.storage.sync_guard import SyncGuard
 from engine.storage.wal_frame import Entry
@@ -19,6 +20,8 @@ class FlushedLog(Protocol):
     directory: str
     config: TopicConfig
     syncs: SyncGuard
+    error: StorageError | None
+    """Set unless the log is open. Whatever invalidates its frames sets this, and then waits for the flush in progress."""
     directory_synced: bool
     """Whether the directory entries that lead to the log are durable."""
     is_busy: bool

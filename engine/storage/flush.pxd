@@ -7,6 +7,7 @@ cimport engine.storage.segment as segment_room
 cdef class FlushResult:
     cdef public list done
     cdef public list failures
+    cdef public dict framed
     cdef public object lsn
     cdef public bint may_cache
     cdef public object put_error
@@ -24,6 +25,7 @@ cdef class Flush:
     cdef list _done
     cdef list _failures
     cdef object _files
+    cdef dict _framed
     cdef object _held
     cdef list _logged
     cdef set _lost

@@ -4,11 +4,13 @@ Each chunk is written as its `WritePath` says, and then all become durable toget
 write, and the direct chunks by syncs of their segments. All these syncs run concurrently, because the file system
 merges them into one journal commit.
 
-It runs on the flusher thread. Write caching skips the sync of the frames.
+It runs on the flusher thread. Write caching skips the sync of the frames. A durable write, such as a Raft mark or an
+offset commit, must not outlive the cached records before it, so its flush first gives the held chunks their frames.
 """
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 from pathlib import PurePosixPath
 
@@ -18,7 +20,7 @@ from engine.storage.config import StorageConfig
 from engine.storage.disk import Disk, Syncs, error_of
 from engine.storage.error_policy import Cause, cannot_grow, cause_of, write_error
 from engine.storage.errors import StorageError, StorageFull, StorageSuspended
-from engine.storage.held_chunks import HeldChunks
+from engine.storage.held_chunks import Held, HeldChunks
 from engine.storage.key_value import Put
 from engine.storage.open_files import OpenFile, OpenFiles
 from engine.storage.reserve import PROTECTED_FROM_CLIENTS, ReservedDisk, protected_share
@@ -36,11 +38,24 @@ _UNSYNCED_MAX = 64
 class FlushResult:
     """The result of one flush, which is delivered to the event loop."""
 
-    __slots__ = ("done", "failures", "lsn", "may_cache", "put_error", "puts", "size", "took_s", "waited_s")
+    __slots__ = (
+        "done",
+        "failures",
+        "framed",
+        "lsn",
+        "may_cache",
+        "put_error",
+        "puts",
+        "size",
+        "took_s",
+        "waited_s",
+    )
 
     def __init__(self, puts: list[Put], waited_s: float) -> None:
         self.done: list[Chunk] = []
         self.failures: list[tuple[FlushedLog, StorageError]] = []
+        self.framed: dict[FlushedLog, tuple[Held, ...]] | None = None
+        """The held chunks that now have durable frames. The loop releases them, once it knows `lsn`."""
         self.lsn = 0
         self.size = 0
         self.puts = puts
@@ -63,6 +78,7 @@ class Flush:
         "_done",
         "_failures",
         "_files",
+        "_framed",
         "_held",
         "_logged",
         "_lost",
@@ -93,6 +109,8 @@ class Flush:
         self._blocked = blocked
         self._done: list[Chunk] = []
         self._failures: list[tuple[FlushedLog, StorageError]] = []
+        self._framed: dict[FlushedLog, tuple[Held, ...]] = {}
+        """The held chunks whose frames this flush has written."""
         self._logged: list[Chunk] = []
         """The chunks for the write-ahead log."""
         self._segment_markers: list[Entry] = []
@@ -111,10 +129,7 @@ class Flush:
         began = time.perf_counter()
         chunks, puts = result.done, result.puts
         if not result.may_cache and self._held.by_log:
-            # A durable write, such as a Raft mark or an offset commit, must not outlive the cached records before it.
-            for log in list(self._held.by_log):
-                log.is_busy = False  # or each such write would need these syncs
-            self._sync_held()
+            self._frame_held()
         for chunk in chunks:
             invariant(result.may_cache or chunk.path is not HELD, "a durable flush holds no chunk")
             self._write(chunk)
@@ -130,9 +145,24 @@ class Flush:
         result.done = _in_order(chunks, self._done)
         result.failures = self._failures
         result.lsn = self._wal.lsn
+        if self._framed and self._wal.is_synced(result.lsn):
+            result.framed = self._framed
         result.took_s += time.perf_counter() - began
 
     # --- writing
+
+    def _frame_held(self) -> None:
+        """Turn held chunks into cached frames, which one sync covers. Sync the segments of those that get none."""
+        held = {log: chunks for log, chunks in self._held.by_log.copy().items() if log.error is None}
+        entries = [each.entry for chunks in held.values() for each in chunks]
+        # A new file would take long to create, and on a full disk the attempt would seal the active one.
+        if entries and self._wal.has_room(entries):
+            with suppress(OSError, StorageFull):
+                self._wal.write(entries, may_cache=True)
+                self._framed = held
+        for log in list(self._held.by_log):
+            log.is_busy = False  # or each durable write would follow more held chunks
+        self._sync_held()
 
     def _write(self, chunk: Chunk) -> None:
         log, segment = chunk.log, chunk.segment
@@ -151,8 +181,8 @@ class Flush:
             self._logged.append(chunk)
             return
         try:
-            if not segment.on_disk:
-                self._wal.sync()  # its predecessor may end with write-cached records
+            if not segment.on_disk or (chunk.path is DIRECT and not chunk.cached):
+                self._wal.sync()  # no frame's sync will cover the cached records before it
             file = self._write_segment(chunk)
         except OSError as error:
             self._fail(log, error)
@@ -208,7 +238,7 @@ class Flush:
 
     def _unsynced_predecessor(self, puts: list[Put]) -> StorageError | None:
         """Return the error for the puts if one of them follows held chunks of its log that could not be synced."""
-        for log in list(self._held.by_log):
+        for log in self._unframed():
             if any(put.log_id == log.log_id for put in puts):
                 return StorageSuspended(f"the write-cached records of {log.partition} cannot be synced")
         return None
@@ -238,8 +268,11 @@ class Flush:
             self._fail(chunk.log, error)
         return write_error("key-value records were not written", error)
 
+    def _unframed(self) -> list[FlushedLog]:
+        return [log for log in list(self._held.by_log) if log not in self._framed]
+
     def _sync_held(self) -> None:
-        for log, error in self._held.sync(list(self._held.by_log)):
+        for log, error in self._held.sync(self._unframed()):
             self._fail(log, error)
 
     def _begin_syncs(self) -> Syncs:

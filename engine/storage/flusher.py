@@ -323,6 +323,8 @@ class Flusher:
         """Return whether the next flush needs this thread, and nothing that the loop must do first."""
         if self._jobs or self._due_jobs or self._is_stopped or flushed.failures or flushed.puts:
             return False
+        if flushed.framed:
+            return False
         for chunk in flushed.done:
             if chunk.path is TAIL:
                 return False

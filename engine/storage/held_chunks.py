@@ -1,4 +1,4 @@
-"""Write-cached chunks that were written only to their segments, and stay in memory until those are synced (ADR 70).
+"""Write-cached chunks that were written only to their segments, and stay in memory until they are durable (ADR 70).
 
 A failed sync may drop their pages. The log is then rewritten from these copies, which are first added to the
 write-ahead log if it has room.
@@ -18,7 +18,7 @@ from engine.storage.wal_frame import Entry
 
 AnyLog = TypeVar("AnyLog", bound=FlushedLog)
 LOGS_MAX = 8
-"""The maximum number of logs with held chunks. A durable write waits for their syncs, so these must all run at once."""
+"""The maximum number of logs with held chunks. Each needs a sync of its own, and that many run at once."""
 
 
 class Held(NamedTuple):
@@ -30,7 +30,7 @@ class Held(NamedTuple):
 
 
 class HeldChunks:
-    """The held chunks of one shard. Those of a log are in one segment, because a segment's first chunk is durable. Any thread."""
+    """The held chunks of one shard. Those of a log are in one segment, whose first chunk was durable. Any thread."""
 
     def __init__(self, disk: Disk, files: OpenFiles) -> None:
         self._disk = disk

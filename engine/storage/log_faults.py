@@ -5,7 +5,7 @@ A rollback, a failed sync and a truncation all resume through the same steps, ea
 
 import errno
 import logging
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 
 from engine.base.os_conditions import errno_name, report_cause
@@ -17,6 +17,7 @@ from engine.storage.dropped_pages import Extent, Rewrite, rewrite_logs
 from engine.storage.error_policy import Cause, Operation, cannot_grow, cause_of, log_error
 from engine.storage.errors import StorageError, StorageFull, StorageSuspended
 from engine.storage.failure_streak import FailureStreak
+from engine.storage.held_chunks import Held
 from engine.storage.log import Log
 from engine.storage.log_lifecycle import Event, State
 from engine.storage.segment_sync import Unsynced, mark_synced, sync_each, sync_files, unsynced_segments
@@ -231,9 +232,8 @@ class LogFaults:
 
         def write() -> tuple[bool, int]:
             try:
-                for (
-                    each
-                ) in chunks:  # one at a time, so that they need no new file while the active one has room
+                # One at a time, so that they need no new file while the active one has room.
+                for each in chunks:
                     self._wal.write([each.entry], may_cache=True)
                 self._wal.sync()
             except (OSError, StorageFull):
@@ -243,8 +243,12 @@ class LogFaults:
         is_framed, lsn = await context.flusher.run(write)
         context.flushed_lsn = max(context.flushed_lsn, lsn)
         if is_framed:
-            self._checkpointer.extend_pin(log)
-            held.release(log, chunks)
+            self.release_framed(log, chunks)
+
+    def release_framed(self, log: Log, chunks: Iterable[Held]) -> None:
+        """Drop held chunks whose frames are durable and below `flushed_lsn`."""
+        self._checkpointer.extend_pin(log)
+        self._context.flusher.held.release(log, chunks)
 
     def _plan_rewrite(self, log: Log) -> Rewrite:
         extents = {}

@@ -5,6 +5,7 @@ lists a lost log until it is complete again. Raft decides what its replica may d
 """
 
 import logging
+from bisect import bisect_right
 from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING
 
@@ -55,29 +56,46 @@ def record_missing_wal(
 class Tail:
     """The latest records of a log without a directory, as the write-ahead log has them."""
 
-    __slots__ = ("batches", "end")
+    __slots__ = ("_batches", "end")
 
     def __init__(self) -> None:
-        self.batches: list[tuple[BatchHeader, memoryview]] = []
-        """The last contiguous run of batches."""
+        self._batches: list[tuple[BatchHeader, memoryview]] = []
+        """In offset order, with gaps."""
         self.end = 0
         """A lower bound on the log's end offset."""
+
+    @property
+    def batches(self) -> list[tuple[BatchHeader, memoryview]]:
+        """The last contiguous run of batches."""
+        batches, first = self._batches, len(self._batches) - 1
+        while first > 0 and batches[first - 1][0].next_offset == batches[first][0].base_offset:
+            first -= 1
+        return batches[first:]
 
     def add(self, frame: "Frame") -> None:
         """Add one of the log's frames, in write order."""
         if not frame.payload:  # the following records bypassed the write-ahead log
             self.end = max(self.end, frame.base_offset + 1)
-            self.batches.clear()
+            self._batches.clear()
         at = 0
         while len(frame.payload) - at >= HEADER_BYTES:
             header = parse_header(frame.payload, at)
-            batch_end = at + header.total_bytes
-            while self.batches and self.batches[-1][0].next_offset > header.base_offset:
-                self.batches.pop()
-            if self.batches and self.batches[-1][0].next_offset < header.base_offset:
-                self.batches.clear()
-            self.batches.append((header, frame.payload[at:batch_end]))
-            self.end, at = header.next_offset, batch_end
+            self._insert(header, frame.payload[at : at + header.total_bytes])
+            at += header.total_bytes
+
+    def _insert(self, header: BatchHeader, batch: memoryview) -> None:
+        batches = self._batches
+        at = bisect_right(batches, header.base_offset, key=lambda each: each[0].next_offset)
+        if at < len(batches):
+            # A held chunk gets its frame after later chunks, and again if the sync fails.
+            following, data = batches[at]
+            if data == batch:
+                return
+            if header.next_offset <= following.base_offset and header.leader_epoch <= following.leader_epoch:
+                batches.insert(at, (header, batch))
+                return
+        batches[at:] = [(header, batch)]  # the log was cut here
+        self.end = header.next_offset
 
 
 class LostLogs:

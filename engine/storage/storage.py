@@ -820,6 +820,9 @@ class Storage:
         self.flush_waits.observe(flushed.waited_s)
         self.flush_times.observe(flushed.took_s)
         self.space.flushed(flushed.size)
+        if flushed.framed:
+            for framed, chunks in flushed.framed.items():
+                self._faults.release_framed(cast("Log", framed), chunks)
         try:
             if flushed.puts:
                 self._faults.note_error(flushed.put_error)

@@ -169,6 +169,14 @@ class Wal:
             self._spares.append(file)
             self._lock.notify_all()
 
+    def has_room(self, entries: list[Entry]) -> bool:
+        """Return whether the entries' frames fit the active file or a spare one."""
+        total, active = FILE_HEADER_BYTES + _bytes_of(entries), self._active
+        if active is not None and active.end + total <= active.size:
+            return True
+        with self._lock:
+            return any(total <= spare.size for spare in self._spares)
+
     def _file_count(self) -> int:
         return len(self._used) + len(self._spares) + (self._active is not None)
 

@@ -42,8 +42,8 @@ def choose_path(  # C has no keyword-only arguments
     if is_cached:
         if size >= config.direct_cached_bytes:
             return DIRECT
-        if size >= config.held_bytes_min and (is_busy or size >= config.busy_cached_bytes):
-            return HELD if may_hold else FRAMED
+        if may_hold and size >= config.held_bytes_min and (is_busy or size >= config.busy_cached_bytes):
+            return HELD
     elif is_large and (direct_count < config.direct_logs_max or size >= config.direct_always_bytes):
         return DIRECT
     return TAIL if fits_tail and size < TAIL_CHUNK_BYTES and not is_large else FRAMED

@@ -2,12 +2,15 @@
 
 import asyncio
 import errno
+import threading
 from dataclasses import replace
 
 import pytest
 
 from engine.model.topic_config import TopicConfig
 from engine.storage.errors import StorageSuspended
+from engine.storage.write_path import TAIL_CHUNK_BYTES
+from tests.engine.storage.helpers import open_simulated
 from tests.engine.storage.test_write_caching import (
     CONFIG,
     RangeSyncingDisk,
@@ -19,7 +22,7 @@ from tests.engine.storage.test_write_caching import (
     survivors,
 )
 from tests.support.quiet_logs import quiet_logs  # noqa: F401  # an autouse fixture
-from tests.support.waiting import until
+from tests.support.waiting import WAIT_SECONDS_MAX, until
 
 BUSY = CONFIG.busy_cached_bytes
 
@@ -89,6 +92,69 @@ async def test_a_durable_write_to_another_log_does_not_outlive_held_chunks(disk)
         assert await survivors(disk) == [3, 2]
 
 
+@pytest.mark.parametrize(
+    ("size", "flushes"), [(100, 1), (TAIL_CHUNK_BYTES, 1), (CONFIG.direct_write_bytes, 2)]
+)
+async def test_a_durable_write_takes_at_most_two_flushes(disk, monkeypatch, size, flushes):
+    def counted(call):
+        return lambda *arguments: (calls.append(call), call(*arguments))
+
+    async with opened(disk, replace(CONFIG, wal_first_file_bytes=16 * BUSY)) as (storage, first):
+        logs = [first, *[await create(storage, 2 + number, caching()) for number in range(7)]]
+        other, calls = await create(storage, 9, TopicConfig()), []
+        for log in logs:
+            assert not await is_framed(storage, log, BUSY)
+        for name in ("sync", "write_durable"):
+            monkeypatch.setattr(disk, name, counted(getattr(disk, name)))
+        await put(other, size)
+        assert (len(calls), storage.flusher.held.size) == (flushes, 0)
+        assert await survivors(disk) == [3, *[2] * 8]
+
+
+async def test_a_direct_write_does_not_outlive_cached_frames(disk):
+    async with opened(disk) as (storage, log):
+        other = await create(storage, 2, TopicConfig())
+        await put(log)
+        await put(other, CONFIG.direct_write_bytes)
+        assert await survivors(disk) == [3, 2]
+
+
+async def test_a_truncation_invalidates_the_frames_of_a_concurrent_durable_write(disk, monkeypatch):
+    def delayed(handle, buffers, position):
+        if disk.handles[handle].path.endswith(".wal"):
+            assert released.wait(WAIT_SECONDS_MAX)
+        write(handle, buffers, position)
+
+    write, released = disk.write, threading.Event()
+    async with opened(disk) as (storage, log):
+        other = await create(storage, 2, TopicConfig())
+        await put(log, BUSY)
+        async with storage.context.files_lock:
+            truncation = asyncio.ensure_future(log.truncate(2))
+            await until(lambda: log.error is not None)
+            await storage.flusher.run(lambda: None)
+            monkeypatch.setattr(disk, "write", delayed)
+            append(other)
+            await until(lambda: not storage.flusher.idle)
+        await until(lambda: log.end_offset == 2)
+        released.set()
+        await truncation
+        assert await survivors(disk) == [2, 2]
+
+
+async def test_late_frames_restore_a_log_whose_directory_is_missing(disk):
+    async with opened(disk) as (storage, log):
+        for size in (BUSY, 100, BUSY, 100):
+            await put(log, size)
+        assert await put_mark(storage) is None
+        crashed = disk.crash(lose_all=True)
+        crashed.remove_tree(log.directory)
+        recovered = await open_simulated(crashed, CONFIG)
+        tail = recovered.lost.tails[log.log_id]
+        await recovered.close()
+        assert ([header.base_offset for header, _ in tail.batches], tail.end) == (list(range(6)), 6)
+
+
 async def put_mark(storage):
     done = asyncio.get_running_loop().create_future()
     storage.key_value.put(1, {77: b"mark"}, done.set_result)
@@ -103,17 +169,17 @@ async def test_a_put_makes_earlier_chunks_durable(disk, shares_flush):
         assert await survivors(disk) == [3]
 
 
-async def test_a_put_fails_if_earlier_chunks_cannot_be_synced(disk):
+async def test_a_put_fails_if_earlier_chunks_can_be_neither_framed_nor_synced(disk):
     async with opened(disk) as (storage, log):
-        await put(log, BUSY)
+        await put(log, CONFIG.wal_first_file_bytes)
         disk.fail_write_back()
         assert isinstance(await put_mark(storage), StorageSuspended)
 
 
 async def test_a_failed_sync_for_another_log_reports_no_lost_appends(disk):
-    async with opened(disk) as (storage, log):
+    async with opened(disk, replace(CONFIG, wal_files_max=4, wal_file_bytes=BUSY)) as (storage, log):
         other, failures = await create(storage, 2, TopicConfig()), []
-        await put(log, BUSY)
+        await put(log, CONFIG.wal_first_file_bytes)  # too large for a frame
         log.on_failure = lambda *failure: failures.append(failure)
         disk.fail_write_back()
         await put(other)
