@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TypeVar
 
+from benchmarks.slow_image import slow_image
 from tests.support.external import apache_kafka
 
 Value = TypeVar("Value")
@@ -39,7 +40,8 @@ def isolated(function: Callable[[], Value]) -> Value:
 def loop_disk(directory: Path, image: Path | None = None) -> Iterator[None]:
     """Mount an empty ext4 file system from a sparse image, in the parent directory by default."""
     image = image or directory.with_suffix(".img")
-    _run("truncate", "-s", "16G", image)
+    if not image.exists():
+        _run("truncate", "-s", "16G", image)
     _run("mkfs.ext4", "-q", "-m", "0", "-N", "40000", "-E", "lazy_journal_init=1", image)
     with _mounted(directory, "-o", "loop,noinit_itable", image):
         (directory / "lost+found").rmdir()  # Kafka rejects unknown directories
@@ -126,6 +128,14 @@ def limited_volume(directory: Path) -> Iterator[None]:
         finally:
             for path in rules:
                 path.write_text(f"{device} 0")
+
+
+@contextmanager
+def slow_flushes(directory: Path, seconds: float) -> Iterator[None]:
+    """Mount a disk in memory that takes `seconds` for each flush of its cache, and serves nothing meanwhile."""
+    image = directory.with_name("slow-image")
+    with slow_image(image, seconds), loop_disk(directory, image):
+        yield
 
 
 def written_bytes(directory: Path) -> int:
