@@ -181,8 +181,8 @@ class Flush:
             self._logged.append(chunk)
             return
         try:
-            if not segment.on_disk or (chunk.path is DIRECT and not chunk.cached):
-                self._wal.sync()  # no frame's sync will cover the cached records before it
+            if not chunk.cached:
+                self._wal.sync()  # its pages may reach the disk at any time, so the cached records go first
             file = self._write_segment(chunk)
         except OSError as error:
             self._fail(log, error)

@@ -93,7 +93,7 @@ async def test_a_durable_write_to_another_log_does_not_outlive_held_chunks(disk)
 
 
 @pytest.mark.parametrize(
-    ("size", "flushes"), [(100, 1), (TAIL_CHUNK_BYTES, 1), (CONFIG.direct_write_bytes, 2)]
+    ("size", "flushes"), [(100, 1), (TAIL_CHUNK_BYTES, 2), (CONFIG.direct_write_bytes, 2)]
 )
 async def test_a_durable_write_takes_at_most_two_flushes(disk, monkeypatch, size, flushes):
     def counted(call):
@@ -117,6 +117,24 @@ async def test_a_direct_write_does_not_outlive_cached_frames(disk):
         await put(log)
         await put(other, CONFIG.direct_write_bytes)
         assert await survivors(disk) == [3, 2]
+
+
+@pytest.mark.parametrize("size", [100, BUSY])
+async def test_a_chunk_that_is_written_back_early_does_not_outlive_cached_records(disk, monkeypatch, size):
+    def write_back_and_crash(handle, buffers, position):
+        write(handle, buffers, position)
+        if disk.handles[handle] is disk.tree[other.active.path]:
+            disk.sync(handle)  # as the kernel or a checkpoint may, before the flush has synced its frames
+            crashes.append(disk.crash(lose_all=True))
+
+    write, crashes = disk.write, []
+    async with opened(disk) as (storage, log):
+        other = await create(storage, 2, TopicConfig())
+        await put(log, size)
+        with monkeypatch.context() as patch:
+            patch.setattr(disk, "write", write_back_and_crash)
+            await put(other, TAIL_CHUNK_BYTES)
+        assert await survivors(crashes[0]) == [3, 2]
 
 
 async def test_a_truncation_invalidates_the_frames_of_a_concurrent_durable_write(disk, monkeypatch):
