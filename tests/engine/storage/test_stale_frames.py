@@ -30,7 +30,7 @@ class FullAfterWriteDisk(SimulatedDisk):
             raise OSError(errno.ENOSPC, "no space")
 
 
-CONFIG = StorageConfig(compaction_in_process=False, free_bytes_poll_ms=1, direct_always_bytes=2000)
+CONFIG = StorageConfig(compaction_in_process=False, free_bytes_poll_ms=1, direct_write_bytes=2000)
 open_test_storage = partial(open_simulated, config=CONFIG, clock=SystemClock())
 
 

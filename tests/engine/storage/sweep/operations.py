@@ -124,6 +124,63 @@ async def durable_chunks_after_held_ones(shard, owner):
     await shard.write_some()
 
 
+async def write_after_cached(cached, plain, cached_sizes, size):
+    """Write cached records, then a durable one. Once that is acknowledged, a power cut must keep them all."""
+    for each in cached_sizes:
+        cached.write(size=each)
+        await asyncio.sleep(0.02)
+    end, before = cached.log.durable_offset, plain.model.acknowledged
+    plain.write(size=size)
+    await asyncio.sleep(0.02)
+    if plain.model.acknowledged > before and cached.log.error is None:
+        cached.model.synced_below = end
+
+
+async def begin_segments(cached, plain):
+    cached.partition.configure(replace(TOPICS["cached"], flush_ms=60_000, segment_bytes=100_000))
+    await write_after_cached(cached, plain, [20], 20)
+
+
+@operation("cached", "plain")
+async def frames_for_held_chunks(_shard, cached, plain):
+    await begin_segments(cached, plain)
+    yield
+    await write_after_cached(cached, plain, [HELD_BYTES, 20, HELD_BYTES], 20)
+
+
+@operation("cached", "plain")
+async def frames_for_held_chunks_in_the_next_file(shard, cached, plain):
+    await begin_segments(cached, plain)
+    shard.storage.key_value.put(99, {0: bytes(1_000)})
+    yield
+    await write_after_cached(cached, plain, [HELD_BYTES, 20, HELD_BYTES], 20)
+
+
+@operation("cached", "plain")
+async def no_room_for_held_chunks(shard, cached, plain):
+    shard.storage._preparing = True  # no spare file is created
+    await begin_segments(cached, plain)
+    shard.storage.key_value.put(99, {0: bytes(700)})  # only the durable chunk's frame still fits
+    yield
+    await write_after_cached(cached, plain, [HELD_BYTES, 20, HELD_BYTES], 20)
+    shard.storage._preparing = False
+
+
+@operation("cached", "plain")
+async def direct_chunk_after_cached_ones(_shard, cached, plain):
+    await begin_segments(cached, plain)
+    yield
+    await write_after_cached(cached, plain, [HELD_BYTES, 20], LARGE_BYTES)
+
+
+@operation("cached", "plain")
+async def framed_chunk_after_cached_ones(shard, cached, plain):
+    await begin_segments(cached, plain)
+    shard.storage.tails.bytes_max = 0
+    yield
+    await write_after_cached(cached, plain, [HELD_BYTES, 20], 20)
+
+
 @operation("plain")
 async def roll(shard, owner):
     await leave_tails(shard)
