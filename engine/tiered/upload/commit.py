@@ -75,12 +75,27 @@ async def load_manifest(job: Job) -> None:
     )
     if archive.number < archive.owners.number:
         manifest = await begin_as_owner(job, manifest, empty(log.start_offset))
-    if manifest.end_offset < uploaded_end and (log.config.remote_write or log.config.compacted):
-        archive.required_end = min(uploaded_end, log.end_offset)
+    archive.required_end = _required_end(led, manifest, uploaded_end, known)
     archive.manifest = manifest
     if name is not None and str(name) == archive.name:
         archive.replaced = archive.deletable = manifest.replaced
         archive.delete_s = context.clock.monotonic() + GRACE_S
+
+
+def _required_end(
+    led: LeaderPartition, manifest: PartitionManifest, uploaded_end: int, known: RecordedManifest | None
+) -> int:
+    """Return the offset up to which the log must be uploaded again before `manifest` is written, or 0."""
+    log = led.log
+    end = min(uploaded_end, log.end_offset)
+    if end <= max(manifest.end_offset, log.local_start_offset):
+        return 0
+    # Records that only the bucket has are not served until a manifest is recorded, so that must not wait
+    # for uploads: a transaction whose marker was lost stops them indefinitely.
+    served_end = max(manifest.start_offset, 0 if known is None else known.end_offset)
+    if served_end < min(manifest.end_offset, log.local_start_offset):
+        return 0
+    return end if log.config.remote_write or log.config.compacted else 0
 
 
 def _shared_end(led: LeaderPartition, manifest: PartitionManifest, *, is_recorded: bool) -> int:

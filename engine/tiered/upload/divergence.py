@@ -19,21 +19,24 @@ from engine.wire.errors import DecodeError
 async def without_diverged(job: Job, manifest: PartitionManifest, end: int) -> PartitionManifest:
     """Return `manifest` without the records from `end` on. Their objects stay in the bucket."""
     while manifest.spillovers and manifest.spillovers[-1].next_offset > end:
-        segments = await job.spilled_segments(manifest, manifest.spillovers[-1])
+        spilled = await job.spilled_segments(manifest, manifest.spillovers[-1])
+        # A spillover manifest still lists the segments that have expired.
+        segments = tuple(each for each in spilled if each.next_offset > manifest.start_offset)
         manifest = replace(manifest, spillovers=manifest.spillovers[:-1], segments=segments)
     last, kept, local_start = manifest.find(end), manifest.end_at(end), job.led.log.local_start_offset
     if isinstance(last, Segment) and kept.end_offset < local_start:
-        with suppress(
-            ObjectMissing, DecodeError
-        ):  # the records are lost; the next upload covers their offsets
-            return kept.add(await _copy_below(job, last, local_start), manifest.epochs)
+        # If the object is lost or damaged, the next upload covers its offsets.
+        with suppress(ObjectMissing, DecodeError):
+            size, cut = await _batches_below(job, last, local_start)
+            if cut > kept.end_offset:
+                return kept.add(await _copy_prefix(job, last, size, cut), manifest.epochs)
     return kept
 
 
-async def _copy_below(job: Job, segment: Segment, end: int) -> Segment:
-    """Upload the batches of `segment` that precede the offset `end` as a new segment."""
+async def _copy_prefix(job: Job, segment: Segment, size: int, end: int) -> Segment:
+    """Upload the first `size` bytes of `segment` as a new segment that ends at the offset `end`."""
     store, remote, timeout_s = job.store, job.led.partition, job.context.settings().segment_timeout_s
-    key, size = remote.segment_key(segment.name), await _size_below(job, segment, end)
+    key = remote.segment_key(segment.name)
     name = segment.name._replace(last_offset=end - 1, size_bytes=size, archiver_term=job.led.term)
 
     async def parts() -> AsyncIterator[bytes]:
@@ -55,18 +58,21 @@ async def _copy_below(job: Job, segment: Segment, end: int) -> Segment:
     return segment._replace(name=name)
 
 
-async def _size_below(job: Job, segment: Segment, end: int) -> int:
-    """Return the position of the first batch that extends beyond `end`. Raises `DecodeError`."""
+async def _batches_below(job: Job, segment: Segment, end: int) -> tuple[int, int]:
+    """Return the size of the whole batches below `end`, and the offset at which an upload must follow them.
+
+    That is less than `end` if a trim has ended inside a batch. Raises `DecodeError`.
+    """
     key, timeout_s = job.led.partition.segment_key(segment.name), job.context.settings().segment_timeout_s
+    if await job.store.size(key, timeout_s=timeout_s) < segment.size_bytes:
+        raise DecodeError(f"{key} is truncated")
     position = 0
     while position + HEADER_BYTES <= segment.size_bytes:
         upto = min(position + PART_BYTES, segment.size_bytes)
         data = await job.store.get(key, start=position, end=upto, timeout_s=timeout_s)
-        if len(data) < HEADER_BYTES:
-            raise DecodeError(f"{key} is truncated")
         headers = await asyncio.to_thread(list, iter_headers(data))
         for _, header in headers or [(0, parse_header(data))]:  # a batch can be larger than a part
             if header.next_offset > end:
-                return position
+                return position, min(header.base_offset, end)
             position += header.total_bytes
-    return min(position, segment.size_bytes)
+    return min(position, segment.size_bytes), end

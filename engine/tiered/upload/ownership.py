@@ -56,14 +56,16 @@ async def begin_as_owner(
         return manifest
     # A segment beyond this cluster's uploads has records that the interim owner's producers wrote.
     usable = [each for each in theirs.intact if each.next_offset <= manifest.end_offset]
-    return await _from_intact(job, manifest, usable, own.intact, empty)
+    # The interim owner's compaction may have removed records that a log without compaction must keep.
+    preferred, others = (usable, own.intact) if config.compacted else (own.intact, usable)
+    return await _from_intact(job, manifest, preferred, others, empty)
 
 
 async def _from_intact(
     job: Job,
     manifest: PartitionManifest,
-    theirs: Sequence[Segment],
-    own: Sequence[Segment],
+    preferred: Sequence[Segment],
+    others: Sequence[Segment],
     empty: PartitionManifest,
 ) -> PartitionManifest:
     """Return `empty` with the records of `manifest` that are in intact segments of either owner.
@@ -76,7 +78,7 @@ async def _from_intact(
     end = needed_end if log.config.compacted else manifest.end_offset
     segments: list[Segment] = []
     lost, reached = [], start
-    for segment in widest_cover(theirs, own, start=start, end=end):
+    for segment in widest_cover(preferred, others, start=start, end=end):
         if reached < segment.base_offset:
             if segment.base_offset > needed_end:
                 break

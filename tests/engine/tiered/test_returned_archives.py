@@ -8,11 +8,13 @@ import pytest
 
 from engine.base.clock import ManualClock
 from engine.base.conditions import TABLE
+from engine.objectstore.errors import StoreError
 from engine.objectstore.names import MANIFEST_NUMBERS_PER_OWNER, SegmentName
 from engine.tiered.manifest import PartitionManifest, Segment, decode_segments
 from engine.tiered.owners import EPOCHS_PER_OWNER, Owner, return_ownership, take_over
 from engine.tiered.upload import commit, divergence
-from engine.wire.batch_header import iter_headers
+from engine.wire.batch_header import iter_headers, parse_header, stamp
+from engine.wire.records import build_batch
 from tests.engine.tiered.simulation import PARTITION, SETTINGS, TOPIC, Simulation, open_storage
 
 OTHER = Owner(UUID(int=9), UUID(int=7), "t")
@@ -183,3 +185,109 @@ async def test_local_retention_does_not_overtake_the_second_upload(tiered):
             await simulation.work(simulation.leaders[1])
         assert simulation.manifest().epochs[-1][0] == 2
         assert archived(simulation) == list(range(60))
+
+
+async def force(simulation, end):
+    """Continue at `end` in a new epoch, as after a forced recovery: the controller has no manifest."""
+    simulation.known = None
+    simulation.log.set_archive(0, 0)
+    await simulation.log.truncate(end)
+    simulation.elect()
+
+
+async def work(simulation):
+    for _ in range(3):
+        simulation.clock.advance(70)
+        simulation.seen[simulation.term] = simulation.known
+        await simulation.work(simulation.leaders[-1])
+    assert not simulation.leaders[-1].current_errors()
+
+
+async def test_divergence_in_a_partly_expired_spillover(tiered):
+    async with tiered as simulation:
+        await simulation.write_and_work(200, 6)
+        manifest = simulation.manifest()
+        first = replace(manifest, segments=tuple(segments(simulation)), spillovers=())
+        first, spillover, data = first.spill(len(first.segments) - 1)
+        await simulation.store.put(PARTITION.spillover_key(spillover), data, timeout_s=60)
+        name, data = first.start_at(20).encode(term=1, number=100)
+        await simulation.store.put(PARTITION.manifest_key(name), data, timeout_s=60)
+        await force(simulation, 31)
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(commit, "SEGMENTS_MAX", 512)
+            await work(simulation)
+        assert archived(simulation) == list(range(20, 31))
+
+
+async def test_open_transaction_does_not_hide_the_archive_after_a_forced_recovery(tiered):
+    """Its marker was lost with the log's end, so uploads stop before it until an operator aborts it."""
+    async with tiered as simulation:
+        await force(simulation, segments(simulation)[-2].next_offset - 1)
+        led, stable = simulation.led, simulation.log.end_offset - 1
+        simulation.led = lambda term: replace(led(term), stable_offset=stable)
+        await work(simulation)
+        assert simulation.log.start_offset == 0
+        assert archived(simulation) == list(range(stable))
+
+
+async def test_divergence_of_a_log_that_starts_inside_a_batch(tiered):
+    """The forced recovery came before the manifest of a trim."""
+    async with tiered as simulation:
+        log = simulation.log
+        await simulation.write(2)
+        batch = build_batch([(None, b"")] * 3, base_offset=62, timestamp_ms=simulation.clock.wall_ms())
+        stamp(batch, 0, 62, 1)
+        log.append(batch, parse_header(batch))
+        await simulation.write_and_work(1, 3)
+        assert segments(simulation)[-1].base_offset < 62
+        await log.trim_prefix(63)
+        await force(simulation, 65)
+        await simulation.write(2)
+        await work(simulation)
+        assert simulation.known.end_offset == 67
+        assert 62 in [each.base_offset for each in segments(simulation)]
+
+
+async def test_truncated_object_does_not_stall_a_diverged_archive(tiered):
+    async with tiered as simulation:
+        store, last = simulation.store, segments(simulation)[-2]
+        await force(simulation, simulation.log.local_start_offset)
+        await simulation.log.restart_at(last.base_offset + 1)
+        await simulation.write(1)
+        store.objects[PARTITION.segment_key(last.name)] = b""
+        get = store.get
+
+        async def get_as_a_bucket_does(key, *, timeout_s, start=0, end=None):
+            data = await get(key, timeout_s=timeout_s, start=start, end=end)
+            if end is not None and not data:
+                raise StoreError("the range is not satisfiable")
+            return data
+
+        store.get = get_as_a_bucket_does
+        await work(simulation)
+        assert archived(simulation) == [*range(last.base_offset), last.base_offset + 1]
+
+
+async def test_topic_that_is_not_compacted_prefers_its_own_segments(tiered):
+    """The other cluster compacted the topic, and had deleted only one of the objects that it replaced."""
+    async with tiered as simulation:
+        own, interim = segments(simulation), EMPTY
+        for segment in own[:2]:
+            name = segment.name._replace(size_bytes=0, archiver_term=1001)
+            await simulation.store.put(PARTITION.segment_key(name), b"", timeout_s=60)
+            interim = interim.add(Segment(name, 1, 1), ())
+        await lend(simulation, interim, own[:1])
+        await simulation.write_and_work(10, 8)
+        assert archived(simulation) == list(range(own[1].base_offset, 70))
+
+
+async def test_returned_archive_of_an_empty_log_is_recorded(tiered):
+    """The log has nothing to upload in place of the last object, which is lost."""
+    async with tiered as simulation:
+        await simulation.log.drop_prefix(60)
+        assert simulation.log.local_start_offset == 60
+        own = segments(simulation)
+        await lend(simulation, EMPTY.add(await merged(simulation, own[:3]), ()), [*own[:3], own[-1]])
+        simulation.elect()
+        await work(simulation)
+        assert archived(simulation) == list(range(own[-1].base_offset))
