@@ -235,7 +235,7 @@ class PartitionManager:
             return self._open_read_replica(name, topic_id, log_id, LeaderEpoch(leader_epoch), config, bucket)
         log = await self._get_or_create_log(name, log_id, config, first_offset)
         if voters is None:
-            await self._prepare_unreplicated(log, config, max(archived), returned_end)
+            await self._prepare_unreplicated(log, config, archived, returned_end)
         # A sole voter without Raft metadata was unreplicated until now, and its terms continue its epochs.
         if voters is None or (len(voters) == 1 and not self._storage.key_value.items(log_id)):
             leader_epoch = self._resume_epoch(log, leader_epoch, config)
@@ -338,13 +338,14 @@ class PartitionManager:
         return log
 
     async def _prepare_unreplicated(
-        self, log: "Log", config: TopicConfig, archive_end: int, returned_end: int
+        self, log: "Log", config: TopicConfig, archived: tuple[int, int], returned_end: int
     ) -> None:
         """Prepare an unreplicated log for use, accepting the loss of records that no other replica can restore."""
         await self._storage.lost.continue_unreplicated(log)
         # Without remote reads, skipping the rest of a recovery's download would hide its records.
         must_download = config.compacted or (log.end_offset < returned_end and not config.remote_read)
-        if log.end_offset < archive_end and not must_download:
+        archive_start, archive_end = archived[0], max(archived)
+        if log.end_offset < archive_end and not (must_download and archive_start < archive_end):
             _logger.error(
                 "%s: the log ends at offset %d, before the end of its records in object storage; continuing at offset %d",
                 log.partition,

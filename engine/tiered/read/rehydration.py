@@ -110,7 +110,9 @@ class Rehydrator:
             self._partitions.complete(partition)
 
     async def _download(self, partition: "Partition", start: int) -> list[bytearray]:
-        """Return the batches to append at `start`: empty ones for a lost object that may be skipped."""
+        """Return the batches to append at `start`: empty ones for deleted records, or a lost object that may be skipped."""
+        if start < partition.log.archive_start:  # an older copy of the log can end before a trim
+            return restored_batches(b"", start, partition.log.archive_start)
         try:
             read = await self._reads.read(partition, start, READ_BYTES)
         except PartitionError as error:

@@ -2,10 +2,12 @@
 
 import asyncio
 import re
+import shutil
 
 import pytest
 
 from engine.base.conditions import TABLE
+from engine.wire.api_keys import ApiKey
 from tests.simulation.features.cluster import until
 from tests.simulation.features.model import TOPIC
 from tests.simulation.features.operations import upload_everything
@@ -117,5 +119,79 @@ def test_hint_for_a_lost_object_costs_only_its_records(brokers):
         await run.check(["offsets", "committed"])
         assert "rehydration_failed" not in conditions()
         assert f"{lost.base_offset} to {lost.next_offset - 1}" in conditions()["rehydration_skipped"].cause
+
+    run.environment.run(main)
+
+
+@pytest.mark.parametrize("is_forced", [False, True])
+def test_ways_out_of_a_majority_lost_during_the_download(is_forced):
+    """The procedures of docs/reference/recovery-limits.md, before and after `unsafe-recover`."""
+    run = Run(FIRST_SEED)
+
+    async def main():
+        await compacted_topic(run, 3)
+        cluster, objects = run.cluster, run.environment.bucket.objects
+        leader = await recover(run, is_downloaded=False)
+        partitions = leader.cluster.partitions
+        manifest = await partitions.archived.manifest(partitions.replica(TOPIC, 0))
+        key = manifest.partition.segment_key(manifest.segments[len(manifest.segments) // 2].name)
+        withheld = objects.pop(key)
+        await cluster.start([3, 4])  # the controller keeps its majority
+        await asyncio.sleep(60)
+        dead = [node for node in range(3) if node != leader.node]
+        for node in dead:
+            cluster.brokers.pop(node).kill()
+        await asyncio.sleep(20)
+        objects[key] = withheld
+        earlier = set(objects)
+        if is_forced:
+            lost = [{"ntp": {"ns": "kafka", "topic": TOPIC, "partition": 0}}]
+            request = {"dead_nodes": dead, "partitions_to_force_recover": lost}
+            await cluster.http("POST", "/v1/partitions/force_recover_from_nodes", request)
+            await until(lambda: "archive_ahead" in conditions(), "the loss is not reported")
+            await asyncio.sleep(60)
+            assert 0 < await cluster.list_offset(TOPIC, 0, -1) < manifest.end_offset
+
+        await cluster.alter(TOPIC, {"redpanda.remote.delete": "false"})
+        await cluster.delete(TOPIC)
+        await until(lambda: not cluster.metadata.state.purges.by_id, "the topic is not released")
+        for key in set(objects) - earlier:
+            if is_forced and key.startswith(manifest.partition.manifests_folder):
+                del objects[key]
+        await cluster.create(TOPIC, {"redpanda.remote.recovery": "true"}, -1)
+        await run.check(["offsets", "committed"])
+
+    run.environment.run(main)
+
+
+def test_single_replica_that_ends_before_a_trim_downloads_the_later_records(tmp_path):
+    """Its broker starts from an older copy of its disk."""
+    run = Run(FIRST_SEED)
+
+    async def main():
+        run.mode, run.features = "tiered_compacted", set()
+        cluster = run.cluster = await run.new_cluster(1)
+        await cluster.start([1, 2])  # the topic has one replica, and the metadata three
+        await run.create_topic()
+        await run.fill()
+        model = run.topic.partitions[0]
+        node = cluster.leader(TOPIC).node
+        directory = run.environment.directory / f"cluster0-{node}"
+        await cluster.brokers[node].stop()
+        shutil.copytree(directory, tmp_path / "copy")
+        await cluster.start([node])
+        await run.fill()
+        model.trimmed_below = model.end
+        await run.fill()
+        topics = [{"name": TOPIC, "partitions": [{"partition_index": 0, "offset": model.trimmed_below}]}]
+        await cluster.call(ApiKey.DELETE_RECORDS, 1, to=(TOPIC, 0), topics=topics, timeout_ms=10_000)
+        async with run.writer.stopped():
+            await upload_everything(run)
+            await cluster.brokers[node].stop()
+            shutil.rmtree(directory)
+            shutil.copytree(tmp_path / "copy", directory)
+            await cluster.start([node])
+            await asyncio.sleep(10)
+            await run.check(["committed"])
 
     run.environment.run(main)
