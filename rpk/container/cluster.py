@@ -1,7 +1,7 @@
 """The stored state of a local cluster: a directory with `cluster.json` and one subdirectory per broker.
 
   <state>/container/cluster.json      settings, ports and process IDs
-  <state>/container/node-0/           redpanda.yaml, .bootstrap.yaml, data/, broker.log, broker.log.1
+  <state>/container/node-0/           redpanda.yaml, .bootstrap.yaml, data/, broker.log, broker.log.earlier
   <state>/containers/NAME/            the same for a cluster started with --name NAME
 
 The file is replaced atomically as each process starts, so that the next start can recover from an interrupted

@@ -10,7 +10,7 @@ from typing import Annotated
 
 from typer import Option
 
-from engine.base.log_file import previous_path
+from engine.base.log_file import continues_previous, previous_path
 from rpk.config.run import current
 from rpk.container import cluster as clusters
 from rpk.container import selection
@@ -66,7 +66,8 @@ class _Log:
         self._previous = previous_path(self._path)
         self._rotated_ns = _modified_ns(self._previous)
         self._at, missing = _start(self._path, tail)
-        self._previous_at = _start(self._previous, missing)[0] if missing else None
+        needs_copy = missing and continues_previous(self._path)
+        self._previous_at = _start(self._previous, missing)[0] if needs_copy else None
         """The position of the unread lines in the copy, if it has any."""
         self._rest = b""
 

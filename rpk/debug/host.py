@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Iterator
 
-from engine.base.log_file import previous_path
+from engine.base.log_file import continues_previous, previous_path
 from rpk.config.moments import parse_time
 from rpk.out.errors import OperationFailed, UsageError
 
@@ -92,8 +92,8 @@ def read_tail(path: str, limit_bytes: int) -> str:
 def read_log(path: str, limit_bytes: int) -> str:
     """Like `read_tail` for a local broker's log, including the lines before its last rotation."""
     remaining_bytes = limit_bytes - os.path.getsize(path)
-    previous = previous_path(path)
-    earlier = read_tail(previous, remaining_bytes) if remaining_bytes > 0 and os.path.exists(previous) else ""
+    needs_copy = remaining_bytes > 0 and continues_previous(path)
+    earlier = read_tail(previous_path(path), remaining_bytes) if needs_copy else ""
     return earlier + read_tail(path, limit_bytes)
 
 

@@ -14,6 +14,9 @@ from rpk.debug.host import read_log
 from tests.support.brokers.local_cluster import RPK
 from tests.support.waiting import WAIT_SECONDS_MAX
 
+NOTICE = "(the log was rotated here, to broker.log.earlier)"
+LONG = "x" * 100
+
 PORTS = Ports(kafka=1, admin=2, proxy=3, schema_registry=4, rpc=5)
 
 
@@ -63,27 +66,36 @@ def rotate(path, monkeypatch):
 
 
 def test_readers_include_the_lines_before_a_rotation(invoke, logs, monkeypatch):
-    write(logs[0], "one\ntwo\nthree\n")
+    write(logs[0], f"{LONG}\ntwo\nthree\n")
     rotate(logs[0], monkeypatch)
-    assert invoke("container", "logs", "0", "-n", "1").stdout == "three\n"
+    assert invoke("container", "logs", "0", "-n", "2").stdout == f"three\n{NOTICE}\n"
     write(logs[0], "four\n")
-    lines = ["one", "two", "three", "four"]
-    for tail, first in ((-1, 0), (0, 4), (1, 3), (2, 2), (4, 0), (5, 0)):
-        assert invoke("container", "logs", "0", "-n", str(tail)).stdout.split() == lines[first:]
-    assert read_log(logs[0], 11) == "three\nfour\n"
+    lines = [LONG, "two", "three", NOTICE, "four"]
+    for tail, first in ((-1, 0), (0, 5), (1, 4), (3, 2), (5, 0), (6, 0)):
+        assert invoke("container", "logs", "0", "-n", str(tail)).stdout.splitlines() == lines[first:]
+    assert read_log(logs[0], len(NOTICE) + 12) == f"three\n{NOTICE}\nfour\n"
     cluster = clusters.load(clusters.home(os.environ))
-    assert cluster.log_tail(cluster.nodes[0], since=14) == ["four"]
+    assert cluster.log_tail(cluster.nodes[0], since=len(LONG)) == [NOTICE, "four"]
+
+
+def test_clearing_the_log_also_hides_the_lines_before_a_rotation(invoke, logs, monkeypatch):
+    write(logs[0], f"{LONG}\n")
+    rotate(logs[0], monkeypatch)
+    os.remove(logs[0])
+    assert invoke("container", "logs", "0").stdout == ""
+    write(logs[0], "new\n")
+    assert invoke("container", "logs", "0").stdout == read_log(logs[0], 1000) == "new\n"
 
 
 def test_follow_neither_skips_nor_repeats_lines_at_a_rotation(logs, monkeypatch):
-    write(logs[0], "one\n")
+    write(logs[0], f"{LONG}\n")
     cluster = clusters.load(clusters.home(os.environ))
     log = _Log(cluster, cluster.nodes[0], -1)
-    assert list(log.lines(unfinished=False)) == ["one"]
+    assert list(log.lines(unfinished=False)) == [LONG]
     write(logs[0], "two\n")
     rotate(logs[0], monkeypatch)
     write(logs[0], "3\n")
-    assert list(log.lines(unfinished=False)) == ["two", "3"]
+    assert list(log.lines(unfinished=False)) == ["two", NOTICE, "3"]
     os.truncate(logs[0], 0)
     assert list(log.lines(unfinished=False)) == []
 
