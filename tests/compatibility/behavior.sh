@@ -302,3 +302,15 @@ moved=$(port)
 other purge --yes
 restart && echo "stays without a flag: $(($(port) == moved))"
 restart --kafka-ports "$busy" && echo "returns with a flag: $(($(port) == busy))"
+
+## container-logs-beside-an-own-copy
+unset "${!RPK_@}"
+trap 'rpk container purge --yes &>/dev/null' EXIT
+log=${XDG_STATE_HOME:-$HOME/.local/state}/rpk/container/node-0/broker.log
+mkdir -p "${log%/*}"
+echo 'previous run' >"$log.1"
+seq -f '%099.0f' 200000 >"$log"
+rpk container start --any-port &>/dev/null && rpk container stop &>/dev/null || exit
+cat "$log.1"
+: >"$log"
+rpk container logs | wc -l
