@@ -42,7 +42,7 @@ SKIP_HINT = (
     "restore the object from a backup or an earlier version; if it is lost, continue without its records: "
     "rpk topic alter-config {topic} --set cleanup.policy=delete --set retention.ms=-1 --set retention.bytes=-1 "
     "--set retention.local.target.ms=-1 --set retention.local.target.bytes=-1; "
-    "once every partition is served, restore these configs"
+    "once every partition is served, restore cleanup.policy, then the retention"
 )
 
 
