@@ -99,7 +99,7 @@ def test_fetch_returns_the_same_bytes_as_a_local_log(with_engine):
         assert partition.log.size_bytes == 95 * count
         assert partition.counters.produced_bytes == len(expected)
         extent = await engine.services.partitions.archived.extent(partition)
-        assert extent == ("", len(expected), 0, 0, 3 * count)
+        assert extent == ("", len(expected), 0, 0, 3 * count, 0)
         assert await read_all(client, 3 * count) == expected
         assert await read_all(client, 3 * count, isolation_level=1, max_bytes=1) == expected
 
