@@ -289,7 +289,7 @@ class Compactor:
         )
 
     async def _replicated_below(self, log: Log) -> int:
-        """Return an offset below which every replica has the log. They are asked only once the horizon has passed.
+        """Return an offset below which every replica has the log. They are queried only once the horizon has passed.
 
         A replica that misses a marker or tombstone would resurrect the records that it deletes. One that
         misses a producer's last batch would expect the wrong sequence number.

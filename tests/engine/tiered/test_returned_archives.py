@@ -220,7 +220,7 @@ async def test_divergence_in_a_partly_expired_spillover(tiered):
 
 
 async def test_open_transaction_does_not_hide_the_archive_after_a_forced_recovery(tiered):
-    """Its marker was lost with the log's end, so uploads stop before it until an operator aborts it."""
+    """The transaction's marker was lost with the log's end, so uploads stop before it until an operator aborts it."""
     async with tiered as simulation:
         await force(simulation, segments(simulation)[-2].next_offset - 1)
         led, stable = simulation.led, simulation.log.end_offset - 1

@@ -148,7 +148,7 @@ class Churn:
         await self._call(ApiKey.END_TXN, 3, to=TRANSACTIONS, committed=commits, **identity)
 
     async def _classic_group(self, group, topic):
-        """Its member vanishes without leaving."""
+        """The group's member vanishes without leaving."""
         joined = await self._call(
             ApiKey.JOIN_GROUP,
             3,
