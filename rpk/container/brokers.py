@@ -9,7 +9,6 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 
-from engine.base import log_file
 from rpk import __version__
 from rpk.container import node_file, secure
 from rpk.container.addresses import HOST
@@ -24,6 +23,8 @@ STOP_S = 20.0
 _ERROR_MARKERS = ("ERROR", "CRITICAL", "FATAL", "Error:", "error:", "Exception")
 CLEAN_SHUTDOWN_MARKER = "stopped cleanly"
 """Text in a broker's last log line after a graceful shutdown."""
+LOG_VARIABLE = "RPK_BROKER_LOG"
+"""`engine.base.log_file.PATH_VARIABLE`. `rpk.testing` must not import `engine`, which may name a user's package."""
 RUNNING, STOPPED, FAILED, PAUSED = "running", "stopped", "failed", "paused"
 
 
@@ -183,7 +184,7 @@ def _spawn(cluster: Cluster, node: Node, environment: Mapping[str, str]) -> tupl
             environment={
                 **with_bytecode_cache(environment),
                 **secure.first_user(cluster),
-                log_file.PATH_VARIABLE: cluster.log_path(node),
+                LOG_VARIABLE: cluster.log_path(node),
             },
             inherit=[writer],
         )

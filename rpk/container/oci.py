@@ -15,9 +15,8 @@ from dataclasses import replace
 from ipaddress import ip_network
 from itertools import islice
 
-from engine.base import log_file
 from rpk.container import node_file
-from rpk.container.brokers import FAILED, RUNNING, STOP_S, STOPPED, State, exit_reason
+from rpk.container.brokers import FAILED, LOG_VARIABLE, RUNNING, STOP_S, STOPPED, State, exit_reason
 from rpk.container.cluster import BASE_NAME, Cluster, Node
 from rpk.out.errors import NotFound, OperationFailed
 
@@ -123,7 +122,7 @@ class OciRuntime:
         arguments += ["--volume", f"{directory}:{directory}", "--security-opt", "label=disable"]
         if self._writes_as_root():  # this user could not delete the files
             arguments += ["--user", f"{os.getuid()}:{os.getgid()}"]
-        arguments += ["--env", f"{log_file.PATH_VARIABLE}={cluster.log_path(node)}"]
+        arguments += ["--env", f"{LOG_VARIABLE}={cluster.log_path(node)}"]
         arguments += ["--entrypoint", "sh", self.image, "-c", _BROKER_COMMAND, path, cluster.log_path(node)]
         self._call(*arguments)
 
