@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
-import os
 import re
-import shlex
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -18,6 +16,7 @@ from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE
 from rpk.config.node_check import DATA_DIRECTORY
 from rpk.config.yaml_file import parse_mapping
 from rpk.deploy.release import PACKAGED_PROGRAM, PROGRAM, Release
+from rpk.deploy.scripts import script
 from rpk.out.errors import ConfigError, OperationFailed
 from rpk.redpanda import service_unit
 from rpk.redpanda.config_bootstrap import is_ip_address, listener_host
@@ -47,90 +46,22 @@ TOOLS = ("awk", "bash", "find", "findmnt", "flock", "getent", "grep", "ip", "sed
 """The programs that the scripts of a deployment run."""
 UNPACKING_TOOLS = ("gzip", "tar")
 _BROKER_ENTRIES = ("lock", "wal", "shards", "joining")
-# A broker of `rpk container start` runs in a subdirectory of its cluster's directory.
-_INSPECT_LISTENERS = """
-ss -Hltnp 2>/dev/null | while read -r _ _ _ endpoint _ users; do
-    process=${users#*\\"} holder=${users#*,pid=} cluster=
-    at=/proc/${holder%%,*}/cwd
-    [ -e "$at/../cluster.json" ] && [ -e "$at/broker.log" ] && cluster=$(readlink -f "$at/..")
-    printf 'listener=%s\\t%s\\t%s\\n' "$endpoint" "${process%%\\"*}" "$cluster"
-done
-"""
-# Each line of the output is KEY=VALUE. A key that is repeated has a list of values, such as the lines of a file.
-_INSPECT_HOST = f"""
-echo machine=$(uname -m)
-echo time=$(date +%s)
-[ -e {UNFINISHED} ] && echo "unfinished=$(cat {UNFINISHED})"
-[ -e {REMOVED} ] && echo removed=yes
-[ -d /run/systemd/system ] && echo systemd=yes
-used=$(sed -n 's/^ExecStart=\\(.*\\) redpanda start .*/\\1/p' {service_unit.PATH} 2>/dev/null)
-[ -e {service_unit.PATH} ] && echo "service=$used"
-for path in {PROGRAM} {PACKAGED_PROGRAM} {LAUNCHER} "$used"; do
-    [ -f "$path" ] || continue
-    head -c 200 "$path" | grep -aq '^# rpk ' && kind=ours || kind=other
-    echo "program=$kind $(sha256sum <"$path" | cut -c1-64) $path"
-done
-echo state=$(systemctl is-active redpanda 2>/dev/null)
-pid=$(systemctl show --property MainPID --value redpanda 2>/dev/null)
-command -v systemd-socket-activate >/dev/null && echo holds_ports=yes
-echo runs=$(tr '\\0' '\\n' 2>/dev/null </proc/$pid/cmdline | head -n 1)
-echo free=$(df -Pk /opt | awk 'END {{ print $4 }}')
-for name in $names; do
-    found=$(getent ahosts "$name") && echo "peer=$name ${{found%% *}}" || echo unknown="$name"
-done
-for tool in {" ".join((*TOOLS, *UNPACKING_TOOLS))}; do command -v $tool >/dev/null || echo missing=$tool; done
-echo libc=$(getconf GNU_LIBC_VERSION 2>/dev/null)
-awk '$1 == "MemTotal:" {{ print "memory=" $2 }}' /proc/meminfo
-for path in {" ".join(service_unit.PACKAGED)}; do [ -e $path ] && echo foreign_unit=$path; done
-[ -e {service_unit.PATH} ] && ! grep -qF '{service_unit.HEAD}' {service_unit.PATH} && echo foreign_unit={service_unit.PATH}
-for path in {DIRECTORY} {os.path.dirname(PROGRAM)} {os.path.dirname(CONFIG)} {os.path.dirname(service_unit.PATH)}; do
-    at=$path; while [ ! -e $at ]; do at=$(dirname $at); done
-    [ -d $at ] && [ -w $at ] || echo read_only=$path
-    findmnt --noheadings --output OPTIONS --target $at 2>/dev/null | tail -n 1 | grep -qw noexec && echo noexec=$path
-done
-command -v firewall-cmd >/dev/null && systemctl --quiet is-active firewalld && echo firewall=firewalld
-grep -qs '^ENABLED=yes' /etc/ufw/ufw.conf && echo firewall=ufw
-grep -qs . /proc/net/ip_tables_names && iptables -S INPUT 2>/dev/null | grep -qE 'DROP|REJECT' && echo firewall=iptables
-nft list chains 2>/dev/null | awk '$1 == "table" {{ table = $2 " " $3 }} $1 == "chain" {{ chain = $2 }}
-    /type filter hook input/ {{ print "firewall=" (chain == "INPUT" ? "iptables" : "nftables " table " " chain) }}'
-getent ahosts "$own" | awk '$2 == "STREAM" {{ print "resolved=" $1 }}'
-ip -o address show 2>/dev/null | awk '{{ sub("/.*", "", $4); print "ip=" $4 }}'
-device=$({{ ip route show default; ip -6 route show default; }} 2>/dev/null | sed -n '1s/.* \\(dev [^ ]*\\).*/\\1/p')
-ip -o address show $device scope global 2>/dev/null | awk '{{ sub("/.*", "", $4); print "main_ip=" $4 }}'
-{_INSPECT_LISTENERS}
-echo cpus=$(nproc)
-echo cores=$(cat /sys/devices/system/cpu/cpu*/topology/thread_siblings_list 2>/dev/null | sort -u | wc -l)
-awk '{{ print "config=" $0 }}' {CONFIG} 2>/dev/null
-awk '{{ print "first_properties=" $0 }}' {FIRST_PROPERTIES} 2>/dev/null
-grep -E '^({FIRST_USER_VARIABLE}|{UUID_VARIABLE}|{AUTHORITY_VARIABLE})=' {service_unit.FIRST_START_FILE} 2>/dev/null
-true
-"""
-_INSPECT_MOUNTS = """
-printf 'real=%s\\n' "$(readlink -m "$data")"
-sed 's/^/mount=/' /proc/self/mountinfo || exit
-"""
-_INSPECT_DATA = """
-ls -A "$data" 2>/dev/null | head -n 100 | sed 's/^/entry=/'
-cat "$data"/cluster_members* >/dev/null 2>&1 && echo member=yes
-cat "$data"/cluster_members* 2>/dev/null | grep -ao '"cluster":"[0-9a-f]*"' | cut -d '"' -f 4 | sed 's/^/cluster=/'
-cat "$data"/cluster_members* "$data"/shards/*/cluster_members* 2>/dev/null | grep -ao '"node":[0-9]*' | sed 's/.*:/node=/'
-awk '{ print "secret=" $0 }' "$secret" 2>/dev/null
-findmnt --fstab --tab-file "$fstab" --list --noheadings --output TARGET 2>/dev/null | while read -r target; do
-    case "$(readlink -m "$data")/" in "${target%/}"/*) mountpoint -q "$target" || echo "unmounted=$target" ;; esac
-done
-at=$(readlink -m "$data"); while [ ! -e "$at" ]; do at=$(dirname "$at"); done
-[ -d "$at" ] && [ -w "$at" ] || echo "unwritable=$at"
-echo free=$(df -Pk "$at" | awk 'END { print $4 }')
-for at in "${data%/}" "$(readlink -m "$data")"; do
-    while [ "$at" != "${at%/*}" ] && at=${at%/*}; do
-        [ -n "$(find -H "$at/" -maxdepth 0 ! -perm -o=x 2>/dev/null)" ] || continue
-        # An existing user may be the directory's owner, or be in its group or ACL.
-        getent passwd "$user" >/dev/null && { setpriv --reuid "$user" --regid "$(id -g "$user")" --clear-groups test -x "$at/" 2>/dev/null; [ $? != 1 ]; } ||
-            echo "closed=$at"
-    done
-done
-true
-"""
+_HOST_VARIABLES = {
+    "tools": " ".join((*TOOLS, *UNPACKING_TOOLS)),
+    "program": PROGRAM,
+    "packaged": PACKAGED_PROGRAM,
+    "launcher": LAUNCHER,
+    "directory": DIRECTORY,
+    "unit": service_unit.PATH,
+    "unit_head": service_unit.HEAD,
+    "packaged_units": " ".join(service_unit.PACKAGED),
+    "config": CONFIG,
+    "first_properties": FIRST_PROPERTIES,
+    "unfinished": UNFINISHED,
+    "removed": REMOVED,
+    "first_start": service_unit.FIRST_START_FILE,
+    "first_variables": f"{FIRST_USER_VARIABLE}|{UUID_VARIABLE}|{AUTHORITY_VARIABLE}",
+}
 
 
 class Program(NamedTuple):
@@ -353,7 +284,9 @@ def inspect(host: Remote, addresses: Sequence[str]) -> Server:
     """Read the state of a host, except for its data directory. Checks that it can resolve `addresses`."""
     names = " ".join(address for address in addresses if re.fullmatch(r"[\w.-]+", address))
     sent_s = time.time()
-    facts = _facts(host, _INSPECT_HOST, names=names, own=host.address)
+    facts = _facts(
+        host, "inspect_listeners", "inspect_host", names=names, own=host.address, **_HOST_VARIABLES
+    )
     first = {key: values[0] for key, values in facts.items()}
     clock_s, cpus = float(first.get("time") or sent_s), int(first.get("cpus") or 1)
     programs = (line.split(" ", 2) for line in facts.get("program", ()))
@@ -453,7 +386,7 @@ def _with_data(server: Server, directory: str) -> Server:
         "fstab": FSTAB,
         "user": SERVICE_USER,
     }
-    facts = _facts(server.remote, _INSPECT_MOUNTS + _INSPECT_DATA, **variables)
+    facts = _facts(server.remote, "inspect_mounts", "inspect_data", **variables)
     entries = set(facts.get("entry", ())) - {LOST_AND_FOUND, BALLAST_NAME}
     return replace(
         server,
@@ -474,7 +407,7 @@ def _with_data(server: Server, directory: str) -> Server:
 
 def inspect_mounts(server: Server) -> tuple[str, list[str]]:
     """Return the real path of the data directory, and the mount points that are inside it now."""
-    facts = _facts(server.remote, _INSPECT_MOUNTS, data=server.data_directory)
+    facts = _facts(server.remote, "inspect_mounts", data=server.data_directory)
     return facts["real"][0], _inner_mounts(facts)
 
 
@@ -485,10 +418,9 @@ def _inner_mounts(facts: Mapping[str, Sequence[str]]) -> list[str]:
     return sorted(each for each in points if each.startswith(inside))
 
 
-def _facts(host: Remote, script: str, **variables: str) -> dict[str, list[str]]:
-    assignments = "".join(f"{name}={shlex.quote(value)}\n" for name, value in variables.items())
+def _facts(host: Remote, *scripts: str, **variables: str) -> dict[str, list[str]]:
     facts: dict[str, list[str]] = {}
-    for line in host.run(assignments + script, timeout_s=INSPECT_S).splitlines():
+    for line in host.run(script(*scripts, **variables), timeout_s=INSPECT_S).splitlines():
         key, _, value = line.partition("=")
         facts.setdefault(key, []).append(value)
     return facts

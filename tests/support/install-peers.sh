@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what tests talk to, where this user may: curl, kcat, the shells that completion is made for, a browser, and a Kerberos KDC. Tests of
+# Installs what tests talk to, where this user may: curl, kcat, ShellCheck, the shells that completion is made for, a browser, and a Kerberos KDC. Tests of
 # what is missing are skipped, and fail in CI. Arguments are further packages of Debian, `seaweedfs` or `minio`.
 set -u
 export DEBIAN_FRONTEND=noninteractive
@@ -11,7 +11,7 @@ from_conda_forge() {
         echo "$package could not be installed" >&2
 }
 missing=()
-for peer in curl kcat zsh fish chromium; do
+for peer in curl kcat zsh fish chromium shellcheck; do
     command -v "$peer" >/dev/null || missing+=("$peer")
 done
 for package; do

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from rpk.container import cluster as clusters
-from rpk.deploy import preflight, servers
+from rpk.deploy import preflight, scripts, servers
 from rpk.deploy.options import Options
 from rpk.deploy.plan import Plan
 from rpk.out.errors import OperationFailed
@@ -26,7 +26,9 @@ def test_the_error_names_the_command_that_stops_the_cluster(tmp_path, name):
     try:
         local.rpk("container", "start", "--any-port", "--name", name)
         cluster = clusters.load(clusters.home(local.environment, name))
-        lines = subprocess.check_output(["sh", "-c", servers._INSPECT_LISTENERS], text=True).splitlines()
+        lines = subprocess.check_output(
+            ["sh", "-c", scripts.script("inspect_listeners")], text=True
+        ).splitlines()
     finally:
         local.rpk("container", "purge", "--name", name)
     port = cluster.nodes[0].ports.kafka
