@@ -366,7 +366,7 @@ class PartitionManager:
         config: TopicConfig,
         bucket: str,
     ) -> Partition:
-        log = ReadReplicaLog(log_id, name, config, bucket)
+        log = ReadReplicaLog(self._storage.log_context, log_id, name, config, bucket)
         partition = Partition(name, topic_id, log, config, leader_epoch=leader_epoch, clock=self._clock)
         partition.leads = False
         partition.on_leadership = self._leadership_changed

@@ -6,37 +6,40 @@ from typing import NoReturn
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.partition.errors import PartitionError
-from engine.storage.bounds import LogBounds
 from engine.storage.epochs import EpochCache
 from engine.storage.errors import OffsetOutOfRange
-from engine.storage.log import Log
-from engine.storage.log_lifecycle import State
-from engine.storage.sync_guard import SyncGuard
+from engine.storage.log import Log, LogContext
+from engine.storage.segment import Segment
 from engine.wire.batch_header import BatchHeader
 from engine.wire.error_codes import ErrorCode
 from engine.wire.errors import RecordError
 
 
 class ReadReplicaLog(Log):
-    """A read-only log without files. All its records are below the local start offset, so every read is a remote read."""
+    """A read-only log without files. All its records are below the local start offset, so every read is a remote read.
 
-    def __init__(self, log_id: int, partition: TopicPartition, config: TopicConfig, bucket: str) -> None:
-        # `Log.__init__` requires an active segment, so only the fields that a `Partition` reads are set.
-        self.log_id = log_id
-        self.partition = partition
-        self.config = config
+    It is a `Log`, and no separate type, because the compiled fetch path reads a log's fields directly.
+    """
+
+    def __init__(
+        self, context: LogContext, log_id: int, partition: TopicPartition, config: TopicConfig, bucket: str
+    ) -> None:
+        unwritten = Segment("", 0, None, 0)
+        super().__init__(
+            context,
+            log_id,
+            partition,
+            "",
+            config,
+            [unwritten],
+            start_offset=0,
+            end_offset=0,
+            epochs=EpochCache([]),
+        )
+        self.segments = []  # the active segment never gets a file
         self.bucket = bucket
         self.stale_code: ErrorCode | None = None
         """Set if the last sync failed: INVALID_TOPIC_EXCEPTION if the source topic is gone, else KAFKA_STORAGE_ERROR."""
-        self.on_durable = self.on_failure = self.take_snapshot = self.transactions = None
-        self.snapshot = self.error = None
-        self.state = State.OPEN
-        self.damage = ()
-        self.syncs = SyncGuard()
-        self.unread = set()
-        self.segments = []
-        self.end_offset = self.recovery_offset = 0
-        self.bounds = LogBounds(0)  # without an archive: this cluster uploads nothing
         self.follow("", 0, 0, ())
 
     def follow(self, name: str, start: int, end: int, epochs: Iterable[tuple[int, int]]) -> None:

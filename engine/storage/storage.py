@@ -159,7 +159,7 @@ class Storage:
         self._snapshots = SnapshotWriter(disk, background)
         self.start_moves = 0
         """How often the start offset of a log has changed."""
-        self._log_context = LogContext(
+        self.log_context = LogContext(
             clock=clock,
             disk=disk,
             files=files,
@@ -291,7 +291,7 @@ class Storage:
         segments = plan.segments or [self._first_segment(plan.files.directory, plan.end_offset)]
         segments[-1].next_offset = plan.end_offset
         log = Log(
-            self._log_context,
+            self.log_context,
             state.log_id,
             state.partition,
             plan.files.directory,
@@ -489,7 +489,7 @@ class Storage:
         if not has_directory:
             self._make_log_directory(name)
         log = Log(
-            self._log_context,
+            self.log_context,
             log_id,
             partition,
             directory,
