@@ -20,7 +20,7 @@ from engine.base.conditions import FROM_TABLE, RECENT_S, Kind
 from engine.config.cluster_config import ClusterConfig
 from engine.http.audited import USER
 from engine.http.credentials import CLAIMED_USER, credentials
-from engine.security.errors import LoginFailed, LoginPostponed
+from engine.security.errors import TOKEN_FIX, LoginFailed, LoginPostponed
 from engine.security.superusers import SUPERUSERS, superuser_names
 
 logger = logging.getLogger(__name__)
@@ -139,7 +139,8 @@ class Authentication:
     def _log(self, scope: Scope, reason: str, *, is_token: bool) -> None:
         client = scope.get("client") or ("unknown",)
         # Only the log has the user name, which may be a password in the wrong field.
-        LOGIN_FAILED.report(client[0], reason if is_token else "unknown user or wrong password")
+        cause, fix = (reason, TOKEN_FIX) if is_token else ("unknown user or wrong password", None)
+        LOGIN_FAILED.report(client[0], cause, fix=fix)
         now = time.monotonic()
         if now < self._next_log_at:
             return

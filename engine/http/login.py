@@ -6,19 +6,24 @@ from starlette.types import Scope
 
 from engine.base.errors import OperatingError
 from engine.http.credentials import CredentialVerifier, credentials
-from engine.security.errors import LoginFailed, LoginPostponed
+from engine.security.errors import TOKEN_FIX, LoginFailed, LoginPostponed
 
 TOKEN_EXPIRES = "token_expires"
 """Scope key of a valid bearer token's expiry time, in Unix seconds."""
 
 
 class LoginRefused(OperatingError):
-    """Authentication failed; `status` is the HTTP status to respond with."""
+    """Authentication failed; `status` is the HTTP status to respond with.
 
-    def __init__(self, status: int, message: str) -> None:
+    The client gets only `message`. `reason` and `fix` are for the condition, whose own fix is for passwords.
+    """
+
+    def __init__(self, status: int, message: str, reason: str = "", fix: str | None = None) -> None:
         super().__init__(message)
         self.status = status
         self.message = message
+        self.reason = reason or message
+        self.fix = fix
 
 
 class LoginRules(Protocol):
@@ -56,7 +61,7 @@ async def authenticate_request(rules: LoginRules, scope: Scope) -> str | None:
     presented = credentials(scope, tokens=rules.tokens())
     if presented is None:
         if rules.login_required(server_port(scope)):
-            raise LoginRefused(401, "authentication is required: use HTTP Basic with a user of the cluster")
+            raise _missing_credentials(scope)
         return None
     try:
         if presented.is_token:
@@ -67,8 +72,24 @@ async def authenticate_request(rules: LoginRules, scope: Scope) -> str | None:
         refusal = LoginRefused(400, "Malformed Authorization header")
     except LoginPostponed as error:
         raise LoginRefused(503, f"the credentials cannot be verified now, try again: {error}") from None
-    except LoginFailed:
-        refusal = LoginRefused(401, "Unauthorized: unknown user or wrong password")
+    except LoginFailed as error:
+        refusal = (
+            LoginRefused(401, "Unauthorized: the token was rejected", str(error), TOKEN_FIX)
+            if presented.is_token
+            else LoginRefused(401, "Unauthorized: unknown user or wrong password")
+        )
     if rules.login_required(server_port(scope)):
         raise refusal
     return None  # some libraries always send credentials
+
+
+def _missing_credentials(scope: Scope) -> LoginRefused:
+    message = "authentication is required: use HTTP Basic with a user of the cluster"
+    if credentials(scope, tokens=True) is None:
+        return LoginRefused(401, message)
+    return LoginRefused(
+        401,
+        message,
+        "the client sends a token, but http_authentication does not include OIDC",
+        "give the client a user and password, or add OIDC to the cluster property http_authentication",
+    )

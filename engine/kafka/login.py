@@ -22,7 +22,7 @@ from engine.kafka.conditions import access
 from engine.kafka.conditions.rejection import NAME_CHARS_MAX, describe_client
 from engine.net.conditions import CloseReason
 from engine.net.exchange import Exchange
-from engine.security.errors import CredentialsRejected, LoginFailed, LoginPostponed
+from engine.security.errors import TOKEN_FIX, CredentialsRejected, LoginFailed, LoginPostponed
 from engine.security.kerberos import KerberosLogin, KerberosSettings
 from engine.security.mapped_names import MappedNames
 from engine.security.passwords import PasswordCache
@@ -331,7 +331,7 @@ class Login:
         user, mechanism = exchange.user, exchange.mechanism
         problem, fix = str(error), None
         if mechanism == OAUTHBEARER:
-            fix = "give the client a valid token, or correct oidc_token_audience, oidc_principal_mapping or oidc_discovery_url"
+            fix = TOKEN_FIX
         elif mechanism not in EXTERNAL_USER_MECHANISMS and user:
             mechanisms = self._logins.password_mechanisms(user)
             fix = access.password_fix(user, mechanisms, mechanism)

@@ -259,7 +259,7 @@ class _Application:
                 conditions.OWN_LOGIN_FAILED.clear()
         except LoginRefused as refusal:
             if refusal.status == 401:
-                conditions.LOGIN_FAILED.report(client_host(scope), refusal.message)
+                conditions.LOGIN_FAILED.report(client_host(scope), refusal.reason, fix=refusal.fix)
             code = UNAUTHENTICATED if refusal.status == 401 else refusal.status
             raise ProxyError(code, refusal.message) from None
         except LoginPostponed as error:

@@ -208,7 +208,7 @@ async def caller(auth: RegistryAuthRules, scope: Scope, freshness: Freshness | N
                 return await caller(auth, scope)
         # A request without credentials is how clients, such as the console, learn that they must log in.
         if refusal.status == 401 and credentials(scope, tokens=True) is not None:
-            conditions.LOGIN_FAILED.report(client_host(scope), refusal.message)
+            conditions.LOGIN_FAILED.report(client_host(scope), refusal.reason, fix=refusal.fix)
         raise RegistryError(refusal.status, refusal.message) from None
 
 

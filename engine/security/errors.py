@@ -2,6 +2,9 @@
 
 from engine.base.errors import OperatingError
 
+TOKEN_FIX = "give the client a valid token, or correct oidc_token_audience, oidc_principal_mapping or oidc_discovery_url"
+"""The fix in the conditions of every API that rejects a token."""
+
 
 class LoginFailed(OperatingError):
     """Authentication failed. The reason is only logged; clients get the same error for every reason."""
