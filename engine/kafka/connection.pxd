@@ -23,6 +23,7 @@ cdef class KafkaConnection(net_connection.FrameConnection):
     cdef public object meters
     cdef public long long stale_metadata_lookups
     cdef public long long stale_coordinator_lookups
+    cdef public object wrong_broker
     cdef public dict on_lost
     cdef public kafka_traffic.ConnectionTraffic traffic
     cdef object _dispatch

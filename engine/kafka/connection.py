@@ -42,6 +42,7 @@ from engine.wire.header import parse_request_header
 from engine.wire.produce import decode_produce
 
 if TYPE_CHECKING:
+    from engine.kafka.conditions.wrong_broker import Streak
     from engine.net.budget import MemoryBudget
     from engine.net.shared import NetShared
     from engine.wire.cold import Message
@@ -78,6 +79,7 @@ class KafkaConnection(net_connection.FrameConnection):
         "stale_metadata_lookups",
         "throttle_ms",
         "traffic",
+        "wrong_broker",
     )
 
     session: Session
@@ -111,6 +113,8 @@ class KafkaConnection(net_connection.FrameConnection):
         """Metadata requests for topics that this broker cannot serve since it was cut off (`stranded_clients`)."""
         self.stale_coordinator_lookups = 0
         """FindCoordinator requests for other brokers since then, or since the last Fetch."""
+        self.wrong_broker: Streak | None = None
+        """The recent requests for a partition that another broker leads."""
         self.on_lost: dict[object, Callable[[], None]] = {}
         """Callbacks to run when the connection closes, keyed by the waiting operation."""
 

@@ -4,7 +4,7 @@ import logging
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from engine.kafka.conditions import topics
+from engine.kafka.conditions import topics, wrong_broker
 from engine.kafka.conditions.rejection import describe_client, rejection
 from engine.security.acls import Operation, Resource
 from engine.wire.error_codes import ErrorCode
@@ -172,6 +172,9 @@ def batch_rejected(
     if error.code is ErrorCode.INVALID_PRODUCER_EPOCH and transactional_id:
         STALE_EPOCH.report(transactional_id, f"{_client(call)}: {error.message}")
         return
+    if error.code is ErrorCode.NOT_LEADER_OR_FOLLOWER:
+        wrong_broker.not_leader(call.connection, call.client_id, *partition.topic_partition)
+        return
     kind = _BY_CODE.get(error.code) if error.cause is None else _BY_CAUSE.get(error.cause)
     if kind is None:
         return
@@ -202,9 +205,11 @@ def produce_denied(call: "Call", topic: str, transactional_id: str | None) -> No
 
 
 def partition_missing(call: "Call", topic: str, index: int, code: int) -> None:
-    """Report a Produce or Fetch request for a partition that this broker does not serve, if it does not exist."""
+    """Report a Produce or Fetch request for a partition that this broker does not serve."""
     if code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
         topics.partition_unknown(call.services, topic, index, _client(call))
+    elif code == ErrorCode.NOT_LEADER_OR_FOLLOWER:
+        wrong_broker.not_leader(call.connection, call.client_id, topic, index)
 
 
 def offset_out_of_range(call: "Call", partition: "Partition", offset: int) -> None:

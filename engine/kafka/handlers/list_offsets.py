@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from engine.base.tasks import enter_task
+from engine.kafka.conditions import wrong_broker
 from engine.kafka.dispatch import ColdApi
 from engine.partition.errors import PartitionError
 from engine.partition.read_replica_log import ReadReplicaLog
@@ -47,7 +48,10 @@ async def handle(request: "ListOffsetsRequest", context: "RequestContext") -> Ma
             elif context.api_version < _FIRST_VERSION.get(timestamp, 0):
                 result = _error(index, ErrorCode.UNSUPPORTED_VERSION)
             elif (partition := partitions.get(name, index)) is None:
-                result = _error(index, partitions.missing_error(name, index))
+                code = partitions.missing_error(name, index)
+                if code is ErrorCode.NOT_LEADER_OR_FOLLOWER and context.connection is not None:
+                    wrong_broker.not_leader(context.connection, context.client_id, name, index)
+                result = _error(index, code)
             elif (fenced := partition.check_leader_epoch(requested.current_leader_epoch)) is not None:
                 result = _error(index, fenced)
             elif is_local_boundary(partition, timestamp):

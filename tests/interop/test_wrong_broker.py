@@ -1,0 +1,103 @@
+"""The condition for an address that leads to the wrong broker, with librdkafka and the default intervals."""
+
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+
+import pytest
+import yaml
+from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
+
+from engine.kafka.conditions.wrong_broker import LASTING_S, WRONG_BROKER
+from tests.support.brokers.cluster import ClusterProcesses
+from tests.support.brokers.local_cluster import LocalCluster
+from tests.support.waiting import wait_until
+
+pytestmark = [pytest.mark.interop, pytest.mark.soak, pytest.mark.timeout(400), pytest.mark.provokes]
+
+PARTITIONS = 12
+
+
+def produce(settings, stopping):
+    producer = Producer(settings)
+    while not stopping.wait(0.1):
+        for index in range(PARTITIONS):
+            producer.produce("orders", b"x", partition=index)
+        producer.poll(0)
+    producer.purge()
+
+
+def consumer_from(offset):
+    def consume(settings, stopping):
+        with closing(Consumer({**settings, "group.id": "g", "enable.auto.commit": False})) as consumer:
+            consumer.assign([TopicPartition("orders", index, offset) for index in range(PARTITIONS)])
+            while not stopping.is_set():
+                consumer.consume(1000, 0.2)
+
+    return consume
+
+
+CLIENTS = {"produce": produce, "fetch": consumer_from(0), "list-offsets": consumer_from(OFFSET_BEGINNING)}
+
+
+@contextmanager
+def running(bootstrap, names):
+    stopping = threading.Event()
+    with ThreadPoolExecutor(len(names)) as pool:
+        settings = {"bootstrap.servers": bootstrap, "log_level": 0}
+        clients = [pool.submit(CLIENTS[name], {**settings, "client.id": name}, stopping) for name in names]
+        try:
+            yield
+        finally:
+            stopping.set()
+    for each in clients:
+        each.result()
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_an_address_that_leads_to_another_broker_is_reported(tmp_path, invoke, client):
+    cluster = ClusterProcesses(tmp_path)
+    first, second, _ = cluster.brokers
+    document = yaml.safe_load(second.config_path.read_text())
+    host, port = first.bootstrap.split(":")
+    document["redpanda"]["advertised_kafka_api"] = [{"address": host, "port": int(port)}]
+    second.config_path.write_text(yaml.safe_dump(document))
+
+    def causes():
+        listed = cluster.admin("cluster/conditions")["conditions"]
+        return [each["cause"] for each in listed if each["kind"] == WRONG_BROKER.name]
+
+    with cluster:
+        created = invoke(
+            "topic", "create", "orders", "-p", str(PARTITIONS), "-X", f"brokers={first.bootstrap}"
+        )
+        assert created.status == 0, created
+        with running(first.bootstrap, [client]):
+            wait_until(causes, "the condition is active")
+            (cause,) = causes()
+    assert f"client '{client}'" in cause
+    assert f"although broker 1 at {first.bootstrap} has led orders/" in cause
+
+
+def test_elections_moves_and_a_rolling_restart_are_not_reported(tmp_path):
+    local = LocalCluster(tmp_path)
+    try:
+        local.start(4)
+        local.rpk("topic", "create", "orders", "-p", str(PARTITIONS), "-r", "3")
+        with running(local.addresses(0, 1, 2, 3), list(CLIENTS)):
+            local.rpk("container", "kill", "1")
+            time.sleep(LASTING_S + 5)
+            local.rpk("container", "start")
+            local.wait_until_healthy("after the kill")
+            for index in range(PARTITIONS):
+                local.rpk("cluster", "partitions", "move", "orders", "-p", f"{index}:1,2,3")
+            local.wait_until_healthy("after the moves")
+            time.sleep(LASTING_S + 5)
+            local.rpk("cluster", "restart", "--yes")
+            time.sleep(LASTING_S + 5)
+        logs = [path.read_text() for path in local.state.rglob("broker.log")]
+    finally:
+        local.purge()
+    assert len(logs) == 4
+    assert [line for each in logs for line in each.splitlines() if WRONG_BROKER.name in line] == []
