@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from rpk.out.errors import NotFound, OperationFailed
-from rpk.system.mounts import mount_of, parse_mounts
+from rpk.system.mounts import IN_MEMORY, mount_of, parse_mounts
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,7 +50,7 @@ def find_target_mounts(host: HostReader, directories: Sequence[str]) -> list[Tar
         space = host.space(real)
         if mount is None or space is None:
             raise OperationFailed(f"cannot find the mount point of {directory}")
-        if mount.filesystem in ("tmpfs", "ramfs"):
+        if mount.filesystem in IN_MEMORY:
             raise OperationFailed(
                 f"{directory} is in memory ({mount.filesystem})",
                 hint="specify a directory on a disk with --directories",

@@ -5,6 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+IN_MEMORY = ("tmpfs", "ramfs")
+"""The file systems whose contents a reboot erases."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Mount:

@@ -8,7 +8,7 @@ import stat
 from dataclasses import dataclass
 
 from rpk.system.host import HostReader
-from rpk.system.mounts import mount_of
+from rpk.system.mounts import IN_MEMORY, mount_of
 from rpk.tune.checks.row import FATAL, Row, at_least, boolean, shown
 from rpk.tune.facts.host import HostFacts
 from rpk.tune.parameters import BROKER_UNIT
@@ -101,7 +101,9 @@ def check_storage(facts: HostFacts, data: DataDirectory, *, bundled_engine: bool
             required=FILE_SYSTEM,
             current=data.filesystem or "unknown",
             passed=None if data.filesystem is None else data.filesystem == FILE_SYSTEM,
-            fix=f"move {data.path} to an XFS file system for lower latency under load",
+            fix=f"{data.path} is in memory, so a reboot erases its records: move it to an XFS file system on a disk"
+            if data.filesystem in IN_MEMORY
+            else f"move {data.path} to an XFS file system for lower latency under load",
         ),
         Row(
             name="io_config",
