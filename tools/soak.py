@@ -61,6 +61,7 @@ PARTS = {
     "ecosystem": Part(
         (
             "tests/interop/test_debezium.py",
+            "tests/interop/test_faust.py",
             "tests/interop/test_flink.py",
             "tests/interop/test_kafka_streams.py",
             "tests/interop/test_migration_page.py",

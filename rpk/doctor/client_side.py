@@ -14,7 +14,7 @@ from rpk.doctor.group_checks import check_groups
 from rpk.doctor.http_checks import check_proxies, check_registry
 from rpk.doctor.survey import REQUEST_TIMEOUT_S, Survey, not_checked
 from rpk.doctor.transaction_checks import check_transactions
-from rpk.group.sampler import restarting_groups
+from rpk.group.recorded import recorded_by_group
 from rpk.out.errors import RpkError
 from rpk.security.state import tls_of
 
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from rpk.client.kafka.model import Broker, Metadata
     from rpk.doctor.checks import Clients
     from rpk.doctor.listeners import Probe
+    from rpk.group.history import Recorded
 
 FAILOVER_S = 2.0
 """How long a broker that has just stopped may still appear as a leader."""
@@ -127,13 +128,13 @@ def _probe_listeners(
 
 
 def _groups(clients: Clients, survey: Survey, admin_host: str | None) -> Iterator[Finding]:
-    restarts: Mapping[str, str] = {}
-    # Without conditions, only the samples can show restarts.
+    recorded: Mapping[str, list[Recorded]] = {}
+    # Without conditions, only the samples can show restarts, and nothing shows refusals.
     if admin_host is not None:
         with suppress(RpkError), clients.admin(admin_host) as admin:
-            restarts = restarting_groups(admin.cluster.conditions(admin_host)["conditions"])
+            recorded = recorded_by_group(admin.cluster.conditions(admin_host)["conditions"])
     with clients.waiting("consumer groups"):
-        yield from check_groups(survey, restarts)
+        yield from check_groups(survey, recorded)
 
 
 def _topics(clients: Clients, survey: Survey, admin_host: str | None, *, is_whole: bool) -> Iterator[Finding]:

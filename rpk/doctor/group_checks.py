@@ -17,10 +17,10 @@ from rpk.config.run import Run
 from rpk.doctor.survey import PARTITIONS_MAX, capped, integer, named, named_partitions, not_checked
 from rpk.doctor.transaction_checks import transaction_kind
 from rpk.group import lag_causes
-from rpk.group.history import count_rebalances
+from rpk.group.history import RESTARTING, count_rebalances
 from rpk.group.lag_causes import Kind
 from rpk.group.lag_trends import Trend
-from rpk.group.sampler import RESTARTING, Sampler, discount_markers
+from rpk.group.sampler import Sampler, discount_markers
 from rpk.out.wording import counted
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from rpk.client.kafka.model import TopicPartition
     from rpk.doctor.survey import Survey
-    from rpk.group.history import GroupHistory
+    from rpk.group.history import GroupHistory, Recorded
 
 AREA = "groups"
 GROUPS_MAX = 500
@@ -72,22 +72,23 @@ class Retention(NamedTuple):
     size: int | None
 
 
-def check_groups(survey: Survey, restarts: Mapping[str, str]) -> Iterator[Finding]:
+def check_groups(survey: Survey, recorded: Mapping[str, Sequence[Recorded]]) -> Iterator[Finding]:
     """Sample the groups and report their problems. Takes up to WATCH_S, but only while a group is suspicious.
 
-    restarts: the brokers' evidence for each group whose consumers keep restarting.
+    recorded: the brokers' conditions of each group.
     """
     listings, errors = survey.client.groups.list()
     survey.omit_errors(AREA, "consumer groups", errors)
     known = [each for each in listings if each.type.lower() in ("", "classic", "consumer")]
     if others := len(listings) - len(known):
         survey.omit(AREA, f"share and streams groups ({others})", "check each with rpk group why")
+    restarts = {name for name, each in recorded.items() if any(one.kind == RESTARTING for one in each)}
     empty = {each.name for each in known if each.state == "Empty" and each.name not in restarts}
     names = sorted({each.name for each in known}, key=lambda name: (name in empty, name))
     sampler = Sampler(survey.client)
     groups = sampler.start(survey.limit(AREA, "groups", names, GROUPS_MAX))
     for each in groups:
-        each.restarts = restarts.get(each.name, "")
+        each.recorded = recorded.get(each.name, ())
     busy = _date_records(survey, sampler, groups)
     _discount(survey, groups, _waiting)
     # Consumers may have committed since the first sample, which was taken before the logs' start offsets.
@@ -243,7 +244,7 @@ def _is_deserted(group: GroupHistory) -> bool:
 
 def _finding(group: GroupHistory, cause: lag_causes.Cause) -> Finding:
     finding = Finding(AREA, WARNING, cause.finding, cause.evidence, cause.fix)
-    if cause.kind in _RULED_OUT:
+    if cause.kind in _RULED_OUT and not cause.is_recorded:
         return finding._replace(
             evidence=f"{cause.evidence}; records have waited for more than {OVERDUE_S:.0f} s",
             fix=f"{cause.fix}; rpk group why {quote(group.name)} {_RULED_OUT[cause.kind]}",

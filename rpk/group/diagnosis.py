@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.open_transactions import find_open
 from rpk.group import lag_causes
-from rpk.group.history import GroupHistory, Throttling
+from rpk.group.history import RESTARTING, GroupHistory, Recorded, Throttling
 from rpk.group.lag_causes import Kind, named
-from rpk.group.sampler import Sampler, description_error, discount_markers, restarting_groups
-from rpk.out.errors import RpkError
+from rpk.group.sampler import Sampler, description_error, discount_markers
+from rpk.out.errors import NotFound, RpkError
 from rpk.out.wording import counted
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ def diagnose(run: Run, client: KafkaClient, name: str, seconds: float) -> tuple[
         # The group may be idle after all, so a short --timeout shortens the sample instead of failing.
         sampler.watch(groups, min(seconds, run.timeout_s(2 * seconds) / 2), lambda _: True)
     if name in sampler.group_errors:
-        raise sampler.group_errors[name]
+        raise _with_refusal(run, name, sampler.group_errors[name])
     (group,) = groups
     if group.seconds:
         # Members that have only just started have had no time to commit.
@@ -91,9 +91,20 @@ def diagnose(run: Run, client: KafkaClient, name: str, seconds: float) -> tuple[
         group.blockers = find_open(client, blocked).blocking
         if members := group.last.members:
             group.throttling = throttling(run, client, members)
-        if not all(each.members for each in group.samples):
-            group.restarts = _restarts(run, name)
+    # A group whose members keep up needs no Admin API, which Apache Kafka lacks.
+    if causes(group) or not all(each.members for each in group.samples):
+        group.recorded = _recorded(run, name)
     return group, causes(group)
+
+
+def _with_refusal(run: Run, name: str, error: RpkError) -> RpkError:
+    """Explain a group that does not exist, if the brokers have refused its consumers."""
+    if isinstance(error, NotFound) and (refused := lag_causes.refusals(_recorded(run, name))):
+        message = f"group {name} does not exist, because the brokers refuse its consumers"
+        return NotFound(
+            message, cause=refused[0].evidence, hint=refused[0].fix, name=error.name, code=error.code
+        )
+    return error
 
 
 def _is_abandoned(run: Run, client: KafkaClient, group: GroupHistory, seconds: float) -> bool:
@@ -104,15 +115,19 @@ def _is_abandoned(run: Run, client: KafkaClient, group: GroupHistory, seconds: f
         group.first.state == "Empty"
         and is_idle(run, client, group, max(RECENT_S, seconds))
         # Unlike the timestamps of the log, this evidence does not depend on the local clock.
-        and not _restarts(run, group.name)
+        and all(each.kind != RESTARTING for each in _recorded(run, group.name))
     )
 
 
 def causes(group: GroupHistory) -> list[Cause]:
     """Return the causes of the lag, most severe first; empty if there is no lag or nothing is wrong."""
+    # Unlike doctor, this output has no other place for a refusal that explains none of the causes.
+    also = "".join(f"; also, {each.evidence}" for each in lag_causes.refusals(group.recorded))
     found = [
-        Cause(*_REPORTED[kind], finding[0].upper() + finding[1:], evidence, fix)
-        for kind, finding, evidence, fix in lag_causes.causes(group, "the group")
+        Cause(
+            *_REPORTED[kind], finding[0].upper() + finding[1:], evidence + ("" if is_recorded else also), fix
+        )
+        for kind, finding, evidence, fix, is_recorded in lag_causes.causes(group, "the group")
         if kind in _REPORTED and (group.lag or kind is Kind.UNASSIGNED or not group.counted)
     ]
     return sorted(found, key=lambda each: each.severity != FATAL)
@@ -135,7 +150,8 @@ def healthy_summary(group: GroupHistory) -> str:
             )
         if not group.last.committed:
             text += " The group has no committed offsets."
-    return " ".join([text, *_outside_log(group)])
+    refused = (f"However, {each.evidence}; {each.fix}." for each in lag_causes.refusals(group.recorded))
+    return " ".join([text, *refused, *_outside_log(group)])
 
 
 def _outside_log(group: GroupHistory) -> Iterator[str]:
@@ -158,15 +174,16 @@ def describe(client: KafkaClient, name: str) -> GroupDescription:
     return description
 
 
-def _restarts(run: Run, name: str) -> str:
-    """Return the brokers' evidence that the group's consumers keep restarting; empty without an Admin API."""
+def _recorded(run: Run, name: str) -> list[Recorded]:
+    """Return the brokers' conditions of the group; empty without an Admin API."""
     from rpk.client import admin
+    from rpk.group.recorded import recorded_by_group
 
     try:
         with admin.connect(run, timeout_s=ADMIN_SECONDS_MAX) as client:
-            return restarting_groups(client.cluster.conditions()["conditions"]).get(name, "")
+            return recorded_by_group(client.cluster.conditions()["conditions"]).get(name, [])
     except RpkError:
-        return ""
+        return []
 
 
 def throttling(run: Run, client: KafkaClient, members: Iterable[Member]) -> Throttling | None:

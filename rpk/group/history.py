@@ -17,6 +17,22 @@ if TYPE_CHECKING:
 
 REJOINS_MIN = 2
 """The number of joins in one sampling period that counts as a restart loop, if one of these members left again."""
+RESTARTING = "group_members_restarting"
+"""The brokers' kind of condition for a restart loop, whose members may be too short-lived to sample."""
+
+
+class Recorded(NamedTuple):
+    """A problem that the brokers have recorded for a group."""
+
+    kind: str
+    summary: str
+    cause: str
+    fix: str
+
+    @property
+    def evidence(self) -> str:
+        """The problem and its cause in one clause."""
+        return f"{self.summary} ({self.cause})"
 
 
 class Bounds(NamedTuple):
@@ -94,8 +110,8 @@ class GroupHistory:
     """The same, for a consumer that is also seen to restart."""
     empty_until: dict[TopicPartition, int] = field(default_factory=dict)
     """The offset up to which the lag consists of transaction markers and aborted records."""
-    restarts: str = ""
-    """The brokers' evidence that the consumers keep restarting."""
+    recorded: Sequence[Recorded] = ()
+    """The brokers' active conditions of the group, causes before their effects."""
     holders: Sequence[str] = ()
     """The ids of the transactions that may hold the group's offsets."""
     blockers: Mapping[TopicPartition, OpenTransaction] = field(default_factory=dict)
@@ -111,6 +127,11 @@ class GroupHistory:
     def last(self) -> GroupSample:
         """The last sample."""
         return self.samples[-1]
+
+    @property
+    def restarts(self) -> str:
+        """The brokers' evidence that the consumers keep restarting."""
+        return next((each.cause for each in self.recorded if each.kind == RESTARTING), "")
 
     def position(self, key: TopicPartition) -> int:
         """Return the offset of the next record to consume."""

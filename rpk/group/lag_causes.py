@@ -1,5 +1,6 @@
-"""The rules that infer the causes of lag from a group's history, for `rpk group why`, `rpk doctor` and the console.
+"""The diagnosis of a group's lag, for `rpk group why`, `rpk doctor` and the console.
 
+Samples show what a group does, but seldom why. Where the brokers have recorded why, that replaces the guess.
 Each command maps a `Kind` to its own identifier and severity. This module does no I/O.
 """
 
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
     from rpk.client.kafka.groups import Member
     from rpk.client.kafka.model import TopicPartition
-    from rpk.group.history import GroupHistory
+    from rpk.group.history import GroupHistory, Recorded
 
 REBALANCES_MIN = 3
 """The number of rebalances in one sampling period that counts as repeated. One restart causes two."""
@@ -31,6 +32,7 @@ COMMITS_PER_S_MIN = 50
 COMMITS_PER_RECORD_MIN = 0.8
 """Commits that are this frequent, both per second and per record, count as a commit after every record."""
 NAMED_MAX = 3
+_UNEXPLAINED = "offsets do not show why"
 _SKEW_FIX = "spread the record keys more evenly; adding consumers does not help"
 _COMMIT_FIX = "commit once per poll or every few seconds, or set enable.auto.commit=true"
 
@@ -62,12 +64,48 @@ class Cause(NamedTuple):
     finding: str
     evidence: str
     fix: str
+    is_recorded: bool = False
+    """Whether the evidence and the fix are those of a refusal that the brokers have recorded."""
+
+
+_ABSENT = frozenset({Kind.NO_MEMBERS})
+_UNCOMMITTED = frozenset({Kind.NO_COMMITS, Kind.SOME_CONSUMERS_STOPPED, Kind.STUCK_PARTITION})
+_UNSTABLE = frozenset({Kind.RESTART_LOOP, Kind.REBALANCING, Kind.UNFINISHED_REBALANCE})
+_REFUSALS: dict[str, frozenset[Kind]] = {
+    "session_timeout_rejected": _ABSENT,
+    "incompatible_group_protocol": _ABSENT,
+    "group_full": frozenset(),
+    "group_state_too_large": _ABSENT | _UNCOMMITTED | _UNSTABLE,
+    "duplicate_group_instance_id": _UNCOMMITTED | _UNSTABLE,
+    "group_poll_timeouts": _ABSENT | _UNCOMMITTED | _UNSTABLE,
+    "group_session_timeouts": frozenset({Kind.REBALANCING}),
+    "commit_by_removed_member": _ABSENT | _UNCOMMITTED | _UNSTABLE,
+    "commit_by_non_member": frozenset(),
+    "offset_metadata_too_large": _ABSENT | _UNCOMMITTED | {Kind.RESTART_LOOP},
+}
+"""The brokers' kinds of condition for a refused join or commit, or a removed member, and what each explains."""
+
+
+def refusals(recorded: Iterable[Recorded]) -> list[Recorded]:
+    """Return the conditions in which the brokers refuse or remove a group's consumers."""
+    return [each for each in recorded if each.kind in _REFUSALS]
 
 
 def causes(group: GroupHistory, subject: str) -> list[Cause]:
     """Return the causes of a watched group's lag. `subject` names the group in the findings."""
-    if not group.seconds:
-        return []
+    return [_explained(each, group) for each in _inferred(group, subject)] if group.seconds else []
+
+
+def _explained(cause: Cause, group: GroupHistory) -> Cause:
+    for each in refusals(group.recorded):
+        if cause.kind in _REFUSALS[each.kind]:
+            return cause._replace(
+                evidence=f"{each.evidence}; {cause.evidence}", fix=each.fix, is_recorded=True
+            )
+    return cause
+
+
+def _inferred(group: GroupHistory, subject: str) -> list[Cause]:
     rules = _Rules(group, subject)
     if stall := rules.held_offsets() or rules.restart_loop():
         return [stall]
@@ -204,13 +242,7 @@ class _Rules:
         if trends[Trend.STOPPED] and (group.advanced or not is_throttled):
             yield self._stopped(trends[Trend.STOPPED])
         if keys := trends[Trend.STUCK]:
-            key = min(keys)
-            yield Cause(
-                Kind.STUCK_PARTITION,
-                f"{self._subject} is stuck at offset {group.position(key)} of {position(key)}, while it commits other partitions",
-                f"no offset advanced in {self._period}; {self._pending(keys)}",
-                f"read the consumer's log: it has paused the partition or fails on a record; {self._next_record(key)}",
-            )
+            yield self._stuck(keys)
         commits = self._commit_per_record()
         if (keys := trends[Trend.SKEWED] or trends[Trend.SLOW]) and not is_throttled:
             where = f" in {named(keys)}, which receives most records" if trends[Trend.SKEWED] else ""
@@ -225,6 +257,21 @@ class _Rules:
         elif commits:
             finding = f"{self._subject} appears to commit after every record"
             yield Cause(Kind.COMMITS_EVERY_RECORD, finding, commits, _COMMIT_FIX)
+
+    def _stuck(self, keys: Collection[TopicPartition]) -> Cause:
+        key = min(keys)
+        seen = (
+            f"is stuck at offset {self._group.position(key)} of"
+            if key in self._group.last.committed
+            else "has never committed an offset for"
+        )
+        return Cause(
+            Kind.STUCK_PARTITION,
+            f"{self._subject} {seen} {position(key)}, while it commits other partitions",
+            f"no offset advanced in {self._period}; {self._pending(keys)}",
+            f"{_UNEXPLAINED}: read in the consumer's log whether it has paused the partition, fails on a record "
+            f"or reads without committing; {self._next_record(key)}",
+        )
 
     def _stopped(self, keys: Collection[TopicPartition]) -> Cause:
         group, owners = self._group, self._group.last.owners
@@ -266,8 +313,8 @@ class _Rules:
             kind,
             finding,
             evidence,
-            f"check that they are running: a member that {departure} keeps its partitions until its session times out; "
-            "if they are, their logs show whether they are stuck, failing on a record or committing infrequently; "
+            f"{_UNEXPLAINED}, so check that they are running: a member that {departure} keeps its partitions until its session times out; "
+            "if they are, their logs show whether they are stuck, fail on a record, or commit infrequently or never; "
             + self._next_record(min(keys)),
         )
 

@@ -14,9 +14,8 @@ from rpk.group.lag_causes import is_commit_per_record
 from rpk.out.errors import NotFound, RpkError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Sequence
 
-    from rpk.client.admin import Json
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.groups import GroupDescription
     from rpk.client.kafka.model import TopicPartition
@@ -27,8 +26,6 @@ EMPTY_INTERVAL_S = 0.125
 """The interval while every watched group is at times empty: a consumer that fails at once is a member only briefly."""
 TIMESTAMPS_SAMPLED = 4
 """The number of consecutive timestamps of a commit log whose entries are counted."""
-RESTARTING = "group_members_restarting"
-"""The brokers' kind of condition for a restart loop, whose members may be too short-lived to sample."""
 
 
 class Sampler:
@@ -165,7 +162,7 @@ class Sampler:
     def _describe(self, names: Sequence[str]) -> list[GroupDescription]:
         groups = self._client.groups.describe(names)
         self.group_errors |= {each.name: error for each in groups if (error := description_error(each))}
-        return [each for each in groups if each.name not in self.group_errors]
+        return [_without_changelogs(each) for each in groups if each.name not in self.group_errors]
 
     def _samples(self, groups: Sequence[GroupDescription]) -> dict[str, GroupSample]:
         offsets = self._client.groups.offsets_of(groups)
@@ -183,6 +180,20 @@ class Sampler:
         return samples
 
 
+def _without_changelogs(group: GroupDescription) -> GroupDescription:
+    """Omit the changelogs of a Faust application, which subscribes to them but never commits their offsets."""
+    if group.protocol != "faust":
+        return group
+    members = tuple(
+        each._replace(
+            topics=tuple(topic for topic in each.topics if not topic.endswith("-changelog")),
+            assigned=tuple(key for key in each.assigned if not key[0].endswith("-changelog")),
+        )
+        for each in group.members
+    )
+    return group._replace(members=members)
+
+
 def description_error(group: GroupDescription) -> RpkError | None:
     """Return the error of a group that could not be described or does not exist."""
     if group.error is None and group.state == "Dead":
@@ -197,8 +208,3 @@ def discount_markers(run: Run, group: GroupHistory, keys: Collection[TopicPartit
 
     ranges = {key: range(group.position(key), group.after[key].stable) for key in keys}
     group.empty_until |= {key: ranges[key].stop for key in without_records(run, ranges)}
-
-
-def restarting_groups(conditions: Iterable[Json]) -> Mapping[str, str]:
-    """Return the brokers' evidence for each group whose consumers keep restarting."""
-    return {each["subject"]: each["cause"] for each in conditions if each["kind"] == RESTARTING}

@@ -44,6 +44,7 @@ def command(
 
     Samples the group for a few seconds and checks for: no members, repeated rebalances, a blocking open transaction,
     consumers that do not commit or are too slow, unread partitions, a hot partition, and quota throttling.
+    If the brokers have refused the group's joins or commits, their reason and fix are shown; this needs the Admin API.
 
     Consumers that assign their own partitions, such as Flink's, commit without joining the group. An empty group is
     treated as active if its offsets advance; set --for above the commit or checkpoint interval.

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from engine.model.health_entries import CERTIFICATE, DAMAGED, DISK_FAILURE, Entry
 from rpk.client.admin import Json
+from rpk.client.conditions import RECENT_S
 from rpk.client.hosts import Hosts
 from rpk.client.storage_problems import describe_problem
 from rpk.cluster.health.causes import (
@@ -19,7 +20,7 @@ from rpk.cluster.health.causes import (
     UNRESPONSIVE,
     warnings_of,
 )
-from rpk.cluster.health.conditions import RECENT_S, describe_condition, one_per_host, subject_brokers
+from rpk.cluster.health.conditions import describe_condition, one_per_host, subject_brokers
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding
 from rpk.cluster.health.outages import NETWORK_FIX, lost_logs_hint
 from rpk.cluster.health.problems import (

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from engine.model.health_entries import CONDITION, parse_entry
 from rpk.client.admin import AdminClient, Json
+from rpk.client.conditions import CRITICAL, RECENT_S, dated_summary, merge, rough_duration
 from rpk.client.fan_out import fan_out
 from rpk.client.hosts import NO_HOSTS, Hosts
 from rpk.cluster.health.finding import FATAL, WARNING, Finding
@@ -14,13 +14,7 @@ from rpk.cluster.health.problems import for_shards
 from rpk.cluster.health.views import BrokerView, most_reliable_view
 from rpk.config.settings import split_address
 from rpk.out.errors import NotFound, RpkError
-from rpk.out.escape import one_line
 from rpk.out.wording import counted
-
-CRITICAL = "critical"
-RECENT_S = 10
-"""The time of a condition's last occurrence is shown if it is longer ago than this."""
-_TEXTS = ("kind", "area", "severity", "resource", "subject", "summary", "cause", "fix")
 
 
 class Conditions(NamedTuple):
@@ -84,41 +78,6 @@ def _not_checked(nodes: Sequence[int], hidden: int, hosts: Hosts) -> list[Json]:
     return items
 
 
-def merge(listed: Iterable[Json]) -> list[Json]:
-    """Merge the equal conditions of several brokers, critical and old ones first.
-
-    Control characters are escaped, because the texts quote what clients sent.
-    """
-    groups: dict[tuple[str, str, str], list[Json]] = {}
-    for each in listed:
-        escaped = {**each, **{key: one_line(each[key]) for key in _TEXTS}}
-        groups.setdefault((each["kind"], each["subject"], each["summary"]), []).append(escaped)
-    return sorted(
-        map(_merged, groups.values()), key=lambda each: (each["severity"] != CRITICAL, each["since_ms"])
-    )
-
-
-def _merged(group: list[Json]) -> Json:
-    latest = min(group, key=lambda each: each["idle_s"])
-    return {
-        **{key: latest[key] for key in _TEXTS},
-        "nodes": sorted({each["node_id"] for each in group}),
-        "since_ms": min(each["since_ms"] for each in group),
-        "age_s": max(each["age_s"] for each in group),
-        "idle_s": latest["idle_s"],
-        "count": sum(each["count"] for each in group),
-        "explains": list(latest["explains"]),
-        "subject_node": _subject_node(latest),
-    }
-
-
-def _subject_node(condition: Json) -> int:
-    if (node := condition.get("subject_node")) is not None:
-        return int(node)
-    node = parse_entry(CONDITION, condition["summary"]).node
-    return node if str(node) == condition["subject"] else -1
-
-
 def subject_brokers(condition: Json) -> tuple[int, ...]:
     """Return the brokers that a merged condition is about, if its subject is a broker."""
     node = condition["subject_node"]
@@ -147,10 +106,9 @@ def one_per_host(conditions: Sequence[Json], hosts: Hosts) -> list[Json]:
 
 def describe_condition(condition: Json, hosts: Hosts = NO_HOSTS) -> Finding:
     """Describe a merged condition with its brokers and its history. One that has not recurred reads as past."""
-    summary, count, age = condition["summary"], condition["count"], _duration(condition["age_s"])
+    count, age = condition["count"], rough_duration(condition["age_s"])
     is_repeated = count > len(condition["nodes"])  # a lasting state counts once on each broker
     if condition["idle_s"] > RECENT_S:
-        summary += f" (last seen {_duration(condition['idle_s'])} ago)"
         when = f"happened {count} times, first {age} ago" if is_repeated else f"first seen {age} ago"
     else:
         when = f"{count} times in the last {age}" if is_repeated else f"first seen {age} ago"
@@ -160,15 +118,8 @@ def describe_condition(condition: Json, hosts: Hosts = NO_HOSTS) -> Finding:
     return Finding(
         condition["area"],
         severity,
-        summary,
+        dated_summary(condition),
         evidence,
         condition["fix"],
         other_fixes=condition.get("other_fixes", ()),
     )
-
-
-def _duration(seconds: int) -> str:
-    for unit, length_s in (("days", 86400), ("h", 3600), ("min", 60)):
-        if seconds >= 2 * length_s:
-            return f"{seconds // length_s} {unit}"
-    return f"{max(seconds, 1)} s"

@@ -17,7 +17,7 @@ from rpk.doctor.http_checks import registry_findings
 from rpk.doctor.listeners import Probe, listener_findings
 from rpk.doctor.replication_checks import Replication, replication_findings
 from rpk.doctor.transaction_checks import transaction_findings
-from rpk.group.history import Bounds, GroupHistory, GroupSample
+from rpk.group.history import RESTARTING, Bounds, GroupHistory, GroupSample, Recorded
 from rpk.out.errors import AuthError, ConfigError, TransientError
 
 BROKERS = tuple(Broker(node, f"host{node}", 9092) for node in range(3))
@@ -145,7 +145,10 @@ def restarts(last_offset):
 
 
 def test_restart_loop_names_the_offset_only_if_it_is_stuck():
-    unseen = replace(history(*[sample(state="Empty", members=())] * 2, late=100), restarts="10 members left")
+    unseen = replace(
+        history(*[sample(state="Empty", members=())] * 2, late=100),
+        recorded=[Recorded(RESTARTING, "", "10 members left", "")],
+    )
     assert [each.evidence.partition(";")[0] for each in group_findings([unseen])] == ["10 members left"]
     (finding,) = group_findings([restarts(10)])
     assert "do not get past offset 10 of orders/0" in finding.finding

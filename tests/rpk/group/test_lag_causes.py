@@ -9,12 +9,14 @@ from rpk.client.kafka.groups import Member
 from rpk.client.kafka.open_transactions import OpenTransaction
 from rpk.client.kafka.transactions import PartitionProducer, Transaction
 from rpk.group.diagnosis import FATAL, WARNING, causes, healthy_summary
-from rpk.group.history import Bounds, GroupHistory, GroupSample, Throttling
+from rpk.group.history import RESTARTING, Bounds, GroupHistory, GroupSample, Recorded, Throttling
+from rpk.group.recorded import recorded_by_group
 
 BLOCKER = OpenTransaction(
     ("t", 0), PartitionProducer(0, 7, 0, 0, int(time.time() * 1000), 0, 0), Transaction("payments", 0)
 )
 THROTTLING = Throttling(40.0, ["client-id app is limited to 100 bytes per second"])
+RESTARTS = Recorded(RESTARTING, "", "10 members left", "")
 
 NO_MEMBERS = {"states": ("Empty",) * 7, "members": ("",) * 7}
 
@@ -211,7 +213,7 @@ def test_member_that_does_not_commit_may_be_gone(instance, has_left, finding, fi
 
 
 def test_restarts_are_a_cause_even_if_no_partition_is_known():
-    (cause,) = causes(measurement([], [], restarts="10 members left", **NO_MEMBERS))
+    (cause,) = causes(measurement([], [], recorded=[RESTARTS], **NO_MEMBERS))
     assert (cause.cause, cause.severity, cause.evidence) == ("rebalancing", FATAL, "10 members left")
 
 
@@ -240,7 +242,7 @@ def test_partition_of_a_stopped_member_is_not_hot_while_the_others_are_caught_up
 
 @pytest.mark.parametrize("committed", [None, 3])
 def test_hint_to_skip_a_record_allows_a_topic_without_commits(committed):
-    (cause,) = causes(measurement(*[[(committed, 9)]] * 2, restarts="10 members left"))
+    (cause,) = causes(measurement(*[[(committed, 9)]] * 2, recorded=[RESTARTS]))
     assert cause.fix.endswith("--allow-new-topics") == (committed is None)
 
 
@@ -249,3 +251,41 @@ def test_idle_group_after_an_offset_reset_reports_the_skipped_records():
     (cause,) = causes(replace(measurement(*[[(5, 30)]] * 2), before=bounds, after=bounds))
     assert "also skip 10 offsets" in cause.evidence
     assert "rpk group seek g --to start --topics t:0" in cause.fix
+
+
+def test_a_refusal_that_explains_no_cause_is_named_without_replacing_the_fix():
+    outsider = Recorded("commit_by_non_member", "commits are rejected", "by an outsider", "use another group")
+    (cause,) = causes(measurement([(0, 9)], [(0, 9)], recorded=[outsider]))
+    assert cause.evidence.endswith("; also, commits are rejected (by an outsider)")
+    assert cause.fix.startswith("offsets do not show why")
+
+
+def test_the_cause_of_a_refusal_comes_before_the_refusal():
+    def listed(kind, *explains):
+        texts = {"area": "groups", "severity": "warning", "summary": kind, "cause": "", "fix": f"fix {kind}"}
+        numbers = {
+            "node_id": 0,
+            "since_ms": 0,
+            "age_s": 1,
+            "idle_s": len(explains),
+            "count": 1,
+            "subject_node": -1,
+        }
+        return {"kind": kind, "resource": "group", "subject": "g", "explains": explains, **texts, **numbers}
+
+    effect = "commit_by_removed_member"
+    recorded = recorded_by_group([listed(effect), listed("group_poll_timeouts", effect)])
+    (cause,) = causes(measurement([(0, 9)], [(0, 9)], recorded=recorded["g"]))
+    assert cause.fix == "fix group_poll_timeouts"
+
+
+@pytest.mark.parametrize(
+    ("committed", "seen"), [(None, "has never committed an offset for"), (0, "is stuck at offset 0 of")]
+)
+def test_a_partition_without_a_commit_has_no_offset_to_be_stuck_at(committed, seen):
+    group = measurement([(0, 9), (committed, 9)], [(9, 9), (committed, 9)])
+    owner = Member("a", None, "a", "h", ("t",), (("t", 0), ("t", 1)))
+    group.samples = [each._replace(members=[owner]) for each in group.samples]
+    assert [each.finding for each in causes(group)] == [
+        f"The group {seen} t/1, while it commits other partitions"
+    ]

@@ -1,7 +1,8 @@
-"""npm packages and Go modules for tests, installed into the test cache on first use."""
+"""npm packages, Go modules and Python packages for tests, installed into the test cache on first use."""
 
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -22,6 +23,23 @@ def go_module_with(name: str, *modules: str) -> Path:
     if shutil.which("go") is None:
         pytest.skip("go is not installed")
     return _installed(name, "go.mod", "module interop\n", ["go", "get", *modules])
+
+
+def python_packages(name: str, requirement: str) -> Path:
+    """Return a cached folder for PYTHONPATH, which keeps the dependencies of `requirement` apart from rpk's."""
+    command = [
+        sys.executable,
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        "--upgrade",
+        "--target",
+        ".",
+        "-r",
+        "wanted.txt",
+    ]
+    return _installed(f"{name}-{sys.implementation.cache_tag}", "wanted.txt", requirement, command)
 
 
 def _installed(name: str, manifest: str, text: str, command: list[str]) -> Path:

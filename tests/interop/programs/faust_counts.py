@@ -1,0 +1,27 @@
+"""A Faust application that counts the records of the topic `words` in a table. KAFKA holds the broker's address."""
+
+import os
+
+import faust
+
+app = faust.App(
+    "counter",
+    broker=f"kafka://{os.environ['KAFKA']}",
+    store="memory://",
+    topic_partitions=2,
+    value_serializer="raw",
+    web_enabled=False,
+)
+counts = app.Table("counts", default=int, value_serializer="json")
+
+
+@app.agent(app.topic("words"))
+async def count(words):
+    async for word in words:
+        counts[word.decode()] += 1
+        with open("counted", "a") as file:  # noqa: ASYNC230
+            print(counts[word.decode()], file=file)
+
+
+if __name__ == "__main__":
+    app.main()

@@ -1,0 +1,105 @@
+"""`rpk group why` and `rpk doctor` name the refusals that the broker has recorded for a group."""
+
+import json
+from contextlib import closing
+
+import kafka
+import pytest
+from confluent_kafka import Consumer, KafkaException, TopicPartition
+from kafka.coordinator.assignors.range import RangePartitionAssignor
+
+from engine.base.conditions import Kind
+from engine.coordinator.groups import conditions
+from rpk.doctor import group_checks
+from rpk.group import lag_causes
+from tests.support.brokers.broker import BrokerProcess
+from tests.support.waiting import wait_until
+
+LONG_SESSION = {"session.timeout.ms": 3_600_000, "max.poll.interval.ms": 3_600_000}
+
+
+@pytest.fixture
+def broker(invoke, tmp_path, monkeypatch):
+    with BrokerProcess(tmp_path / "broker") as broker:
+        monkeypatch.setenv("RPK_BROKERS", broker.bootstrap)
+        monkeypatch.setenv("RPK_ADMIN_HOSTS", f"{broker.address}:{broker.admin_port}")
+        assert invoke("topic", "create", "t").status == 0
+        assert invoke("topic", "produce", "t", "-z", "none", stdin="x\n" * 10).status == 0
+        yield broker
+
+
+def subscribed(broker, **settings):
+    defaults = {"group.id": "g", "enable.auto.commit": False, "auto.offset.reset": "earliest", "log_level": 0}
+    consumer = Consumer({"bootstrap.servers": broker.bootstrap, **defaults, **settings})
+    consumer.subscribe(["t"])
+    return closing(consumer)
+
+
+def why(invoke, *flags):
+    return invoke("group", "why", "g", "--for", "60ms", "--timeout", "1m", *flags)
+
+
+def test_every_condition_of_a_group_is_classified():
+    kinds = {
+        each.name for each in vars(conditions).values() if isinstance(each, Kind) and each.resource == "group"
+    }
+    others = {conditions.REBALANCING.name, conditions.RESTARTING.name, conditions.OFFSETS_EXPIRED.name}
+    assert kinds - others == lag_causes._REFUSALS.keys()
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("committed", "status"), [(None, 5), ("start", 10), ("end", 0)])
+def test_a_refused_session_timeout_is_named_and_the_status_stays(invoke, broker, committed, status):
+    if committed:
+        assert (
+            invoke("group", "seek", "g", "--to", committed, "--topics", "t", "--allow-new-topics").status == 0
+        )
+    assert why(invoke, "--strict").status == status
+    with subscribed(broker, **LONG_SESSION) as consumer:
+        assert consumer.poll(60).error()
+    result = why(invoke, "--strict")
+    assert result.status == status
+    for text in ("requested session.timeout.ms=3600000", "group_max_session_timeout_ms"):
+        assert text in " ".join((result.stdout + result.stderr).split())
+
+
+@pytest.mark.integration
+def test_both_commands_name_refused_commits(invoke, broker, monkeypatch):
+    monkeypatch.setattr(group_checks, "OVERDUE_S", 0.0)
+    monkeypatch.setattr(group_checks, "LATE_S", 0.001)
+    monkeypatch.setattr(group_checks, "WATCH_S", 1.0)
+    with subscribed(broker) as consumer:
+        consumer.commit(consumer.poll(60), asynchronous=False)
+        with pytest.raises(KafkaException):
+            consumer.commit(offsets=[TopicPartition("t", 0, 9, "m" * 5000)], asynchronous=False)
+        result, report = why(invoke, "--format", "json"), invoke("doctor", "--format", "json")
+    (cause,) = json.loads(result.stdout)["causes"]
+    assert (result.status, cause["cause"], cause["fix"]) == (
+        10,
+        "no_commits",
+        conditions.METADATA_TOO_LARGE.fix,
+    )
+    assert cause["evidence"].startswith("offset commits of group g are rejected because their metadata")
+    findings = [each for each in json.loads(report.stdout)["findings"] if each["area"] == "groups"]
+    assert [each["fix"] for each in findings] == [cause["fix"]] * 2
+
+
+@pytest.mark.integration
+@pytest.mark.parametrize(("assignor", "expected"), [("faust", []), ("range", ["no_commits"])])
+def test_only_faust_need_not_commit_a_changelog(invoke, broker, assignor, expected):
+    assert invoke("topic", "create", "g-counts-changelog").status == 0
+    assert invoke("topic", "produce", "g-counts-changelog", "-z", "none", stdin="x\n" * 10).status == 0
+    consumer = kafka.KafkaConsumer(
+        "t",
+        "g-counts-changelog",
+        bootstrap_servers=broker.bootstrap,
+        group_id="g",
+        enable_auto_commit=False,
+        auto_offset_reset="earliest",
+        partition_assignment_strategy=[type("Assignor", (RangePartitionAssignor,), {"name": assignor})],
+    )
+    with closing(consumer):
+        wait_until(lambda: consumer.poll(10_000), "records arrive")
+        consumer.commit({kafka.TopicPartition("t", 0): kafka.OffsetAndMetadata(10, "", -1)})
+        causes = json.loads(why(invoke, "--format", "json").stdout)["causes"]
+    assert [each["cause"] for each in causes if each["severity"] == "fatal"] == expected
