@@ -16,11 +16,14 @@ COLUMNS = {RATE: "operations/s", CPU: "CPU, µs", P50: "p50, ms", P99: "p99, ms"
 FIXED_RATE_SHARE_MIN = 0.95
 """At a fixed rate, a side that reaches less than this share of Kafka's rate has fallen behind."""
 BUSY_CLIENT_PERCENT = 90
-WIN, TIE, LOSS = "win", "tie", "loss"
+WIN, TIE, LOSS, INCONCLUSIVE = "win", "tie", "loss", "inconclusive"
+RANGE_FACTOR_MAX = 2
+"""A range whose ends differ by more than this factor is too wide for an overlap to show a tie."""
 NOT_STEADY = " (Kafka not steady: not compared)"
 HEADLINES = (
-    ("keyed writes to 99 partitions with TLS, three brokers", "keyed_tls", 3, RATE, "batches/s"),
-    ("keyed writes to 99 partitions with TLS, one broker", "keyed_tls", 1, RATE, "batches/s"),
+    ("one-record batches to 99 partitions with TLS, three brokers", "keyed_tls", 3, RATE, "batches/s"),
+    ("large batches with TLS, one broker", "bulk_produce", 1, RATE, "MiB/s"),
+    ("median write latency at 1,000 records/s, one broker", "paced", 1, P50, "ms"),
     ("median write latency at 1,000 records/s, three brokers", "paced", 3, P50, "ms"),
 )
 """The README's rows from the comparison: title, workload, number of brokers, figure and unit."""
@@ -32,7 +35,8 @@ FAULT_TIE_SHARE = 0.05
 """A single trial has no range, so waits that differ by at most this share are a tie."""
 WAITS = {"confluent": "longest write", "raw": "broker's share"}
 REPLAY_FIGURES = {"write p50": (P50, "ms"), "write p99": (P99, "ms"), "replay": (RATE, "MiB/s")}
-BETTER = {WIN: "this broker", TIE: "tie", LOSS: "Kafka", None: "not compared"}
+BETTER = {WIN: "this broker", TIE: "tie", LOSS: "Kafka", INCONCLUSIVE: INCONCLUSIVE, None: "not compared"}
+MARKS = {TIE: "≈", INCONCLUSIVE: "?"}
 
 
 def number(value: float) -> str:
@@ -55,7 +59,7 @@ def by_size(results: Iterable[Result]) -> dict[int, list[Result]]:
 
 
 def verdict(result: Result, side: str, figure: str) -> str | None:
-    """Compare a bundled side with default Kafka. Ranges that overlap, as printed, are a tie.
+    """Compare a bundled side with default Kafka. Ranges that overlap, as printed, are a tie, unless one is too wide.
 
     Return None if either side failed, or Kafka was not steady.
     """
@@ -67,7 +71,8 @@ def verdict(result: Result, side: str, figure: str) -> str | None:
         )
     (low, high), (kafka_low, kafka_high) = (_range(result, each, figure) for each in (side, KAFKA))
     if low <= kafka_high and kafka_low <= high:
-        return TIE
+        is_wide = high > RANGE_FACTOR_MAX * low or kafka_high > RANGE_FACTOR_MAX * kafka_low
+        return INCONCLUSIVE if is_wide else TIE
     return WIN if (low > kafka_high) == (figure == RATE) else LOSS
 
 
@@ -242,7 +247,8 @@ def _score(results: Sequence[Result]) -> str:
     scores = []
     for figure, name in {CPU: "CPU", P50: "p50", P99: "p99"}.items():
         counts = Counter(verdict(result, FSYNC, figure) for result in compared)
-        scores.append(f"{counts[WIN]} / {counts[TIE]} / {counts[LOSS]} in {name}")
+        undecided = f" ({counts[INCONCLUSIVE]} inconclusive)" if counts[INCONCLUSIVE] else ""
+        scores.append(f"{counts[WIN]} / {counts[TIE]} / {counts[LOSS]} in {name}{undecided}")
     return f"In the {len(compared)} compared loads, this broker's default wins / ties / loses {', '.join(scores)}."
 
 
@@ -264,7 +270,7 @@ def _spread(result: Result, side: str, figure: str) -> str:
 
 
 def _value(result: Result, side: str, figure: str) -> str:
-    return ("≈" if verdict(result, side, figure) == TIE else "") + _median(result, side, figure)
+    return MARKS.get(verdict(result, side, figure) or "", "") + _median(result, side, figure)
 
 
 def _median(result: Result, side: str, figure: str) -> str:

@@ -264,7 +264,7 @@ def root(tmp_path):
 def test_publishing_marks_losses_and_keeps_the_other_text(root):
     publish([root / "run.json"], root)
     page = (root / "docs" / "benchmarks.md").read_text()
-    row = "| write.caching | **990** (990-990) | ≈40 (30-900) | ≈2 (2-2) | ≈2 (2-2) |"
+    row = "| write.caching | **990** (990-990) | ?40 (30-900) | ≈2 (2-2) | ≈2 (2-2) |"
     assert row in (root / REFERENCE).read_text()
     assert page.startswith("before\n") and page.endswith("after\n") and "stale" not in page
     readme = (root / "README.md").read_text()
@@ -295,6 +295,17 @@ def test_the_summary_shows_ties_small_losses_and_failed_sides(latency, entry, be
     assert f"| {entry} | 500 ms | {better} |" in tables.summary(results)
     marked = {499: "499", 500.2: "≈500", 501: "**501**", None: "no result"}[latency]
     assert f"| {marked} " in tables.comparison(results)
+
+
+@pytest.mark.parametrize(
+    ("kafka", "better"),
+    [((2.5, 3.2, 168), "inconclusive"), ((3, 3.2, 5), "tie"), ((7, 9, 168), "this broker")],
+)
+def test_an_overlap_with_a_wide_range_is_inconclusive(kafka, better):
+    cell = Cell("paced", facts={"workload": "paced", "brokers": 3, "steady": True})
+    for side, values in {FSYNC: (4, 5.1, 6), KAFKA: kafka}.items():
+        cell.add(side, [Window(value=figures(latency=each), seconds=1, steal_percent=0) for each in values])
+    assert tables.summary(summarize(RUN, [cell])).endswith(f"| {better} |")
 
 
 @pytest.mark.parametrize(
