@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from engine.coordinator.transaction_ports import TransactionVerifier
     from engine.coordinator.transactions.coordinator import TransactionCoordinator
     from engine.kafka.call import Call
+    from engine.kafka.conditions.wrong_broker import Streak
     from engine.kafka.connection import KafkaConnection
     from engine.kafka.dispatch import ColdApi, DispatchTable
     from engine.kafka.fetch_session import FetchSessionCache
@@ -121,6 +122,8 @@ class Services:
     """Called when a client connection has closed."""
     tasks: "set[asyncio.Task[None]]" = field(default_factory=set)
     """The tasks of request handlers, which are cancelled at the end of a graceful shutdown."""
+    misdirected: "dict[tuple[str, int], Streak]" = field(default_factory=dict)
+    """The recent connections that were meant for another broker, by the client's host and that broker."""
     large_responses: LargeResponseQueue = field(default_factory=LargeResponseQueue)
     task_pool: TaskPool = field(init=False)
     """Runs the coroutine handlers, in tasks that belong to `tasks`."""

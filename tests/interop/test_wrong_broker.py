@@ -1,5 +1,8 @@
-"""The condition for an address that leads to the wrong broker, with librdkafka and the default intervals."""
+"""The condition for an address that leads to the wrong broker, with real clients and the default intervals."""
 
+import os
+import signal
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -55,29 +58,48 @@ def running(bootstrap, names):
         each.result()
 
 
-@pytest.mark.parametrize("client", CLIENTS)
-def test_an_address_that_leads_to_another_broker_is_reported(tmp_path, invoke, client):
+@pytest.fixture
+def misdirected(tmp_path):
+    """A cluster whose broker 1 advertises the address of broker 0."""
     cluster = ClusterProcesses(tmp_path)
     first, second, _ = cluster.brokers
     document = yaml.safe_load(second.config_path.read_text())
     host, port = first.bootstrap.split(":")
     document["redpanda"]["advertised_kafka_api"] = [{"address": host, "port": int(port)}]
     second.config_path.write_text(yaml.safe_dump(document))
+    with cluster:
+        create = ["topic", "create", "orders", "-p", str(PARTITIONS), "-X", f"brokers={first.bootstrap}"]
+        LocalCluster(tmp_path).rpk(*create)
+        yield cluster
 
+
+def reported_cause(cluster):
     def causes():
-        listed = cluster.admin("cluster/conditions")["conditions"]
+        listed = cluster.admin("/v1/cluster/conditions")["conditions"]
         return [each["cause"] for each in listed if each["kind"] == WRONG_BROKER.name]
 
-    with cluster:
-        created = invoke(
-            "topic", "create", "orders", "-p", str(PARTITIONS), "-X", f"brokers={first.bootstrap}"
-        )
-        assert created.status == 0, created
-        with running(first.bootstrap, [client]):
-            wait_until(causes, "the condition is active")
-            (cause,) = causes()
+    wait_until(causes, "the condition is active")
+    (cause,) = causes()
+    return cause
+
+
+@pytest.mark.parametrize("client", CLIENTS)
+def test_an_address_that_leads_to_another_broker_is_reported(misdirected, client):
+    bootstrap = misdirected.brokers[0].bootstrap
+    with running(bootstrap, [client]):
+        cause = reported_cause(misdirected)
     assert f"client '{client}'" in cause
-    assert f"although broker 1 at {first.bootstrap} has led orders/" in cause
+    assert f"although broker 1 at {bootstrap} has led orders/" in cause
+
+
+def test_a_java_client_that_names_the_expected_broker_is_reported(misdirected, java_client):
+    bootstrap = misdirected.brokers[0].bootstrap
+    with subprocess.Popen([*java_client, "JavaClient", bootstrap, "clicks"]) as client:
+        try:
+            cause = reported_cause(misdirected)
+        finally:
+            client.kill()
+    assert f"although it connects to broker 1 at {bootstrap}" in cause
 
 
 def test_elections_moves_and_a_rolling_restart_are_not_reported(tmp_path):
@@ -94,7 +116,11 @@ def test_elections_moves_and_a_rolling_restart_are_not_reported(tmp_path):
                 local.rpk("cluster", "partitions", "move", "orders", "-p", f"{index}:1,2,3")
             local.wait_until_healthy("after the moves")
             time.sleep(LASTING_S + 5)
-            local.rpk("cluster", "restart", "--yes")
+            for broker in local.brokers():
+                os.kill(broker["pid"], signal.SIGTERM)
+                wait_until(lambda: any(not each["pid"] for each in local.brokers()), "the broker has stopped")
+                local.rpk("container", "start")
+                local.wait_until_healthy("after the restart")
             time.sleep(LASTING_S + 5)
         logs = [path.read_text() for path in local.state.rglob("broker.log")]
     finally:

@@ -20,11 +20,13 @@ SECONDS_MIN = 5
 """The number of separate seconds with a refusal, which a client that retries exceeds."""
 PAUSE_S = 30.0
 """A longer time without a refusal ends a streak."""
+STREAKS_MAX = 1000
+"""The most streaks that span connections. The least recent one is dropped."""
 
 WRONG_BROKER = rejection(
     name="requests_to_wrong_broker",
     area="listeners",
-    summary="clients at {subject} keep sending requests to a broker that does not lead the partition",
+    summary="clients at {subject} keep reaching the wrong broker",
     fix="make each advertised address lead to its own broker: check the load balancers, forwarded ports and DNS "
     "names that these clients use; only the bootstrap address may lead to any broker",
     expires_s=60.0,
@@ -34,46 +36,63 @@ WRONG_BROKER = rejection(
 
 @dataclass(slots=True)
 class Streak:
-    """A connection's refusals for one partition under one leader. One partition suffices to show the fault."""
+    """A client's refusals for one target, which have had no long pause."""
 
-    partition: tuple[str, int]
+    target: tuple[str, int]
+    """A partition, or a client's host and the broker that it expects."""
     leader: tuple[int, int]
-    """The node id and the leader epoch."""
+    """The node id and the leader epoch of the broker that the client should have reached."""
     first_s: float
     last_s: float
     seconds: int = 1
 
+    def extend(self, now_s: float) -> bool:
+        """Count a refusal in another second, and return whether the streak has lasted long enough to report."""
+        self.last_s = now_s
+        self.seconds += 1
+        return self.seconds >= SECONDS_MIN and now_s - self.first_s >= LASTING_S
+
 
 def not_leader(connection: "KafkaConnection", client_id: str | None, topic: str, index: int) -> None:
-    """Count a NOT_LEADER_OR_FOLLOWER response, and report a streak that has lasted `LASTING_S`."""
+    """Count a NOT_LEADER_OR_FOLLOWER response. One partition of a connection suffices to show the fault."""
     services, streak = connection.services, connection.wrong_broker
     now_s = services.clock.monotonic()
     if streak is not None and now_s - streak.last_s > PAUSE_S:
         streak = None
-    if streak is not None and (streak.partition != (topic, index) or now_s - streak.last_s < 1):
+    if streak is not None and (streak.target != (topic, index) or now_s - streak.last_s < 1):
         return
     leader = leader_hints.leader_of(services, topic, index)
     if leader[0] < 0 or services.controller.standing is not Standing.CURRENT:
         connection.wrong_broker = None
     elif streak is None or streak.leader != leader:
         connection.wrong_broker = Streak((topic, index), leader, now_s, now_s)
-    else:
-        streak.last_s = now_s
-        streak.seconds += 1
-        if streak.seconds >= SECONDS_MIN and now_s - streak.first_s >= LASTING_S:
-            _report(connection, client_id, streak)
+    elif streak.extend(now_s):
+        WRONG_BROKER.report(
+            connection.session.host,
+            f"{describe_client(connection.session, client_id)} has got NOT_LEADER_OR_FOLLOWER from broker "
+            f"{services.node_id} for {now_s - streak.first_s:.0f} s, although {_broker(connection, leader[0])} "
+            f"has led {topic}/{index} throughout",
+        )
 
 
-def _report(connection: "KafkaConnection", client_id: str | None, streak: Streak) -> None:
+def other_broker_expected(connection: "KafkaConnection", client_id: str | None, node_id: int) -> None:
+    """Count a connection that names another broker of this cluster (KIP-1242), which the client then closes."""
     services, session = connection.services, connection.session
-    (topic, index), (leader, _) = streak.partition, streak.leader
-    address = "".join(
-        f" at {host}:{port}"
-        for _, host, port, _ in leader_hints.endpoints(services, session.listener, [leader])
-    )
-    WRONG_BROKER.report(
-        session.host,
-        f"{describe_client(session, client_id)} has got NOT_LEADER_OR_FOLLOWER from broker {services.node_id} "
-        f"for {streak.last_s - streak.first_s:.0f} s, although broker {leader}{address} has led {topic}/{index} "
-        "throughout",
-    )
+    streaks, target, now_s = services.misdirected, (session.host, node_id), services.clock.monotonic()
+    streak = streaks.pop(target, None)
+    if streak is None or now_s - streak.last_s > PAUSE_S:
+        streak = Streak(target, (node_id, -1), now_s, now_s)
+    elif now_s - streak.last_s >= 1 and streak.extend(now_s):
+        WRONG_BROKER.report(
+            session.host,
+            f"{describe_client(session, client_id)} has kept reaching broker {services.node_id} for "
+            f"{now_s - streak.first_s:.0f} s, although it connects to {_broker(connection, node_id)}",
+        )
+    streaks[target] = streak
+    if len(streaks) > STREAKS_MAX:
+        del streaks[next(iter(streaks))]
+
+
+def _broker(connection: "KafkaConnection", node_id: int) -> str:
+    endpoints = leader_hints.endpoints(connection.services, connection.session.listener, [node_id])
+    return f"broker {node_id}" + "".join(f" at {host}:{port}" for _, host, port, _ in endpoints)

@@ -17,6 +17,7 @@ from engine.controller.tables.versions import (
     STREAMS_GROUPS,
     TRANSACTION_EPOCHS,
 )
+from engine.kafka.conditions import wrong_broker
 from engine.kafka.dispatch import DispatchTable, HotApi
 from engine.security.session import NAME_CHARS_MAX
 from engine.wire import cold
@@ -103,6 +104,11 @@ def handle(call: "Call") -> None:
         request = cold.decode_request(ApiKey.API_VERSIONS, version, call.frame, call.body_at)
         name, software_version = request.client_software_name, request.client_software_version
         if (error := _request_error(request, call.services)) is not ErrorCode.NONE:
+            if (
+                error is ErrorCode.REBOOTSTRAP_REQUIRED
+                and request.cluster_id == call.services.controller.cluster_id
+            ):
+                wrong_broker.other_broker_expected(call.connection, call.client_id, request.node_id)
             call.respond_body(encode_api_versions_response(version, (), error_code=error))
             return
     call.connection.replace_session(

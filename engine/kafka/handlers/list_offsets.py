@@ -49,7 +49,13 @@ async def handle(request: "ListOffsetsRequest", context: "RequestContext") -> Ma
                 result = _error(index, ErrorCode.UNSUPPORTED_VERSION)
             elif (partition := partitions.get(name, index)) is None:
                 code = partitions.missing_error(name, index)
-                if code is ErrorCode.NOT_LEADER_OR_FOLLOWER and context.connection is not None:
+                # Without an epoch, it may be a probe that is sent to every broker.
+                is_meant_for_leader = requested.current_leader_epoch >= 0
+                if (
+                    code is ErrorCode.NOT_LEADER_OR_FOLLOWER
+                    and is_meant_for_leader
+                    and context.connection is not None
+                ):
                     wrong_broker.not_leader(context.connection, context.client_id, name, index)
                 result = _error(index, code)
             elif (fenced := partition.check_leader_epoch(requested.current_leader_epoch)) is not None:

@@ -7,7 +7,7 @@ import pytest
 from engine.base.clock import ManualClock
 from engine.controller.standing import Standing
 from engine.kafka import leader_hints
-from engine.kafka.conditions.wrong_broker import WRONG_BROKER, not_leader
+from engine.kafka.conditions.wrong_broker import STREAKS_MAX, WRONG_BROKER, not_leader, other_broker_expected
 from engine.security.session import Session
 from tests.support.active_conditions import active_conditions
 
@@ -75,3 +75,19 @@ def test_another_partition_takes_over_from_one_that_is_no_longer_requested(refus
 )
 def test_ordinary_refusals_raise_no_condition(refuse, step):
     assert not any(refuse(**step(at)) for at in range(300))
+
+
+@pytest.mark.parametrize(
+    ("pause_s", "hosts", "is_reported"), [(1, 1, True), (31, 1, False), (0.001, 1, False), (1, 3000, False)]
+)
+def test_connections_that_expect_another_broker_are_reported_if_they_recur(
+    monkeypatch, pause_s, hosts, is_reported
+):
+    monkeypatch.setattr(leader_hints, "endpoints", lambda *_: [])
+    services = SimpleNamespace(clock=ManualClock(), node_id=0, misdirected={})
+    for at in range(3000):
+        services.clock.advance(pause_s)
+        session = Session(host=f"host-{at % hosts}", port=at, listener="", tls=False)
+        other_broker_expected(SimpleNamespace(services=services, session=session), "checkout", 1)
+    assert (WRONG_BROKER.name in active_conditions()) == is_reported
+    assert len(services.misdirected) <= STREAKS_MAX
