@@ -59,6 +59,7 @@ _WAITS_FOR_PEERS = ("/v1/debug/self_test/status",)
 
 _EXPECTED = {
     "/v1/brokers": ("list", "node_id"),
+    "/v1/cluster/conditions": ("object", "conditions"),
     "/v1/cluster/health_overview": ("object", "is_healthy"),
     "/v1/debug/self_test/status": ("list", "status"),
     "/v1/loggers": ("list", "name"),

@@ -120,6 +120,13 @@ def status_error(action: str, address: str, response: Response, user: str) -> Rp
     return error
 
 
+def token_hint(response: Response) -> str | None:
+    """Return the hint for a response that refuses a bearer token, or None for any other."""
+    if response.status == 401 and response.request.headers.get("Authorization", "").startswith("Bearer "):
+        return "rpk profile current --explain shows where the token is set, and rpk doctor why the broker refused it"
+    return None
+
+
 def reason_of(response: Response) -> str:
     """Return the stable name of an error response, or "" if it has none."""
     return response.headers.get("x-error-reason") or _legacy_reason(_message(response.body))
@@ -181,6 +188,14 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
             hint=f"rpk cluster config set http_allowed_hosts {host} -X admin.hosts=IP-ADDRESS:{port}",
             name="HOST_NOT_ALLOWED",
             code=status,
+        )
+    if hint := token_hint(response):
+        return AuthError(
+            f"{address} rejected the token",
+            cause=f"{action}: HTTP 401: {message}",
+            hint=hint,
+            name="HTTP_401",
+            code=401,
         )
     if status == 401:
         return _authentication_error(action, address, message, user)

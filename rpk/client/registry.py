@@ -15,7 +15,7 @@ from types import TracebackType
 from typing import Any
 from urllib.parse import quote
 
-from rpk.client.admin_errors import reason_of
+from rpk.client.admin_errors import reason_of, token_hint
 from rpk.client.deadline import Deadline
 from rpk.client.http.client import HttpApi, gateway_error, start_deadline
 from rpk.client.http.messages import NoResponse, Response
@@ -480,7 +480,10 @@ def _status_error(action: str, address: str, http_response: Response, decoded: J
             "registry.user and RPK_REGISTRY_PASS set separate credentials for the registry",
             "user=NAME",
         )
-        return AuthError(f"authentication failed at {address}", cause=message, hint=fix, name=name, code=code)
+        advice = token_hint(http_response) or fix
+        return AuthError(
+            f"authentication failed at {address}", cause=message, hint=advice, name=name, code=code
+        )
     if status == 403:
         hint = f"grant access with rpk security acl create --allow-principal USER --operation OPERATION {_acl_flag(message)}"
         return AuthError(message, hint=hint, name=name, code=code)

@@ -145,6 +145,23 @@ def test_a_token_is_called_expired_only_once_it_is_rejected(serve, api):
 
 
 @both
+def test_a_rejected_token_gets_no_advice_about_passwords(serve, api):
+    address = serve(lambda request: request.reply(401, {"message": "no"})).address
+    error = failure(api(address, {"sasl.mechanism": "OAUTHBEARER", "pass": "opaque"}), AuthError)
+    assert "token" in error.hint
+    assert "password" not in f"{error.message} {error.hint}".lower()
+
+
+@pytest.mark.parametrize("body", [{"status": "ok"}, ["a"], None])
+def test_another_service_has_no_conditions(serve, body):
+    with (
+        admin(serve(lambda request: request.reply(200, body)).address) as client,
+        pytest.raises(OperationFailed),
+    ):
+        client.cluster.conditions()
+
+
+@both
 def test_a_token_file_is_read_for_each_request(serve, api, tmp_path):
     server, path = serve(), tmp_path / "token"
     path.write_text("old")
