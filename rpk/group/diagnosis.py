@@ -45,6 +45,9 @@ RECENT_S = 45.0
 _THROTTLED = re.compile(
     r"^redpanda_kafka_quotas_client_quota_throttle_time_sum\{[^}]*fetch[^}]*\} (\S+)$", re.M
 )
+REFUSALS_SECONDS_MAX = 1.0
+"""The wait for an Admin API that can only add a reason."""
+_DOCTOR_HINT = "rpk doctor shows denied ACLs, failed logins and addresses that lead to the wrong broker"
 
 
 class Cause(NamedTuple):
@@ -92,19 +95,26 @@ def diagnose(run: Run, client: KafkaClient, name: str, seconds: float) -> tuple[
         if members := group.last.members:
             group.throttling = throttling(run, client, members)
     # A group whose members keep up needs no Admin API, which Apache Kafka lacks.
-    if causes(group) or not all(each.members for each in group.samples):
-        group.recorded = _recorded(run, name)
+    was_empty = not all(each.members for each in group.samples)
+    if was_empty and group.seconds:  # a restart loop changes the verdict, unlike a refusal
+        group.recorded = _recorded(run, name, ADMIN_SECONDS_MAX)
+    elif was_empty or causes(group):
+        group.recorded = _recorded(run, name, REFUSALS_SECONDS_MAX)
     return group, causes(group)
 
 
 def _with_refusal(run: Run, name: str, error: RpkError) -> RpkError:
     """Explain a group that does not exist, if the brokers have refused its consumers."""
-    if isinstance(error, NotFound) and (refused := lag_causes.refusals(_recorded(run, name))):
-        message = f"group {name} does not exist, because the brokers refuse its consumers"
-        return NotFound(
-            message, cause=refused[0].evidence, hint=refused[0].fix, name=error.name, code=error.code
+    if not isinstance(error, NotFound):
+        return error
+    if refused := lag_causes.refusals(_recorded(run, name, REFUSALS_SECONDS_MAX)):
+        cause, hint = (
+            f"{error.cause} The brokers have refused its consumers: {refused[0].evidence}",
+            refused[0].fix,
         )
-    return error
+    else:
+        cause, hint = error.cause or "", f"{error.hint}; if its consumers are running, {_DOCTOR_HINT}"
+    return NotFound(error.message, cause=cause, hint=hint, name=error.name, code=error.code)
 
 
 def _is_abandoned(run: Run, client: KafkaClient, group: GroupHistory, seconds: float) -> bool:
@@ -115,7 +125,7 @@ def _is_abandoned(run: Run, client: KafkaClient, group: GroupHistory, seconds: f
         group.first.state == "Empty"
         and is_idle(run, client, group, max(RECENT_S, seconds))
         # Unlike the timestamps of the log, this evidence does not depend on the local clock.
-        and all(each.kind != RESTARTING for each in _recorded(run, group.name))
+        and all(each.kind != RESTARTING for each in _recorded(run, group.name, ADMIN_SECONDS_MAX))
     )
 
 
@@ -125,7 +135,10 @@ def causes(group: GroupHistory) -> list[Cause]:
     also = "".join(f"; also, {each.evidence}" for each in lag_causes.refusals(group.recorded))
     found = [
         Cause(
-            *_REPORTED[kind], finding[0].upper() + finding[1:], evidence + ("" if is_recorded else also), fix
+            *_REPORTED[kind],
+            finding[0].upper() + finding[1:],
+            evidence + ("" if is_recorded else also),
+            f"{fix}; {_DOCTOR_HINT}" if kind in lag_causes.UNCOMMITTED and not is_recorded else fix,
         )
         for kind, finding, evidence, fix, is_recorded in lag_causes.causes(group, "the group")
         if kind in _REPORTED and (group.lag or kind is Kind.UNASSIGNED or not group.counted)
@@ -151,7 +164,7 @@ def healthy_summary(group: GroupHistory) -> str:
         if not group.last.committed:
             text += " The group has no committed offsets."
     refused = (f"However, {each.evidence}; {each.fix}." for each in lag_causes.refusals(group.recorded))
-    return " ".join([text, *refused, *_outside_log(group)])
+    return "\n".join([" ".join([text, *_outside_log(group)]), *refused])
 
 
 def _outside_log(group: GroupHistory) -> Iterator[str]:
@@ -174,13 +187,13 @@ def describe(client: KafkaClient, name: str) -> GroupDescription:
     return description
 
 
-def _recorded(run: Run, name: str) -> list[Recorded]:
+def _recorded(run: Run, name: str, timeout_s: float) -> list[Recorded]:
     """Return the brokers' conditions of the group; empty without an Admin API."""
     from rpk.client import admin
     from rpk.group.recorded import recorded_by_group
 
     try:
-        with admin.connect(run, timeout_s=ADMIN_SECONDS_MAX) as client:
+        with admin.connect(run, timeout_s=timeout_s) as client:
             return recorded_by_group(client.cluster.conditions()["conditions"]).get(name, [])
     except RpkError:
         return []

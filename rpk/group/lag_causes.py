@@ -69,19 +69,19 @@ class Cause(NamedTuple):
 
 
 _ABSENT = frozenset({Kind.NO_MEMBERS})
-_UNCOMMITTED = frozenset({Kind.NO_COMMITS, Kind.SOME_CONSUMERS_STOPPED, Kind.STUCK_PARTITION})
+UNCOMMITTED = frozenset({Kind.NO_COMMITS, Kind.SOME_CONSUMERS_STOPPED, Kind.STUCK_PARTITION})
 _UNSTABLE = frozenset({Kind.RESTART_LOOP, Kind.REBALANCING, Kind.UNFINISHED_REBALANCE})
 _REFUSALS: dict[str, frozenset[Kind]] = {
     "session_timeout_rejected": _ABSENT,
     "incompatible_group_protocol": _ABSENT,
     "group_full": frozenset(),
-    "group_state_too_large": _ABSENT | _UNCOMMITTED | _UNSTABLE,
-    "duplicate_group_instance_id": _UNCOMMITTED | _UNSTABLE,
-    "group_poll_timeouts": _ABSENT | _UNCOMMITTED | _UNSTABLE,
+    "group_state_too_large": _ABSENT | UNCOMMITTED | _UNSTABLE,
+    "duplicate_group_instance_id": UNCOMMITTED | _UNSTABLE,
+    "group_poll_timeouts": _ABSENT | UNCOMMITTED | _UNSTABLE,
     "group_session_timeouts": frozenset({Kind.REBALANCING}),
-    "commit_by_removed_member": _ABSENT | _UNCOMMITTED | _UNSTABLE,
+    "commit_by_removed_member": _ABSENT | UNCOMMITTED | _UNSTABLE,
     "commit_by_non_member": frozenset(),
-    "offset_metadata_too_large": _ABSENT | _UNCOMMITTED | {Kind.RESTART_LOOP},
+    "offset_metadata_too_large": _ABSENT | UNCOMMITTED | {Kind.RESTART_LOOP},
 }
 """The brokers' kinds of condition for a refused join or commit, or a removed member, and what each explains."""
 
@@ -99,9 +99,9 @@ def causes(group: GroupHistory, subject: str) -> list[Cause]:
 def _explained(cause: Cause, group: GroupHistory) -> Cause:
     for each in refusals(group.recorded):
         if cause.kind in _REFUSALS[each.kind]:
-            return cause._replace(
-                evidence=f"{each.evidence}; {cause.evidence}", fix=each.fix, is_recorded=True
-            )
+            # A consumer that exits on a refusal looks the same as one that has been corrected since.
+            fix = f"{each.fix}; if that is already corrected: {cause.fix}"
+            return cause._replace(evidence=f"{each.evidence}; {cause.evidence}", fix=fix, is_recorded=True)
     return cause
 
 

@@ -181,13 +181,17 @@ class Sampler:
 
 
 def _without_changelogs(group: GroupDescription) -> GroupDescription:
-    """Omit the changelogs of a Faust application, which subscribes to them but never commits their offsets."""
+    """Omit the own changelogs of a Faust application, which subscribes to them but never commits their offsets."""
     if group.protocol != "faust":
         return group
+
+    def is_changelog(topic: str) -> bool:
+        return topic.startswith(f"{group.name}-") and topic.endswith("-changelog")
+
     members = tuple(
         each._replace(
-            topics=tuple(topic for topic in each.topics if not topic.endswith("-changelog")),
-            assigned=tuple(key for key in each.assigned if not key[0].endswith("-changelog")),
+            topics=tuple(topic for topic in each.topics if not is_changelog(topic)),
+            assigned=tuple(key for key in each.assigned if not is_changelog(key[0])),
         )
         for each in group.members
     )

@@ -83,6 +83,6 @@ def command(
         lines = [line for each in causes for line in (f"{each.finding}: {each.evidence}", f"  {each.fix}")]
         run.out.document(data, summary, Table(columns, rows), Text(*lines, title="DETAILS AND FIXES"))
     else:
-        run.out.document(data, summary, Text(healthy_summary(history)))
+        run.out.document(data, summary, Text(*healthy_summary(history).split("\n")))
     if bad:
         raise Unhealthy(f"group {group} is lagging: {bad[0].finding}", cause=bad[0].evidence, hint=bad[0].fix)

@@ -4,6 +4,7 @@ import json
 import sys
 import threading
 import time
+from functools import partial
 
 import pytest
 from confluent_kafka import Producer
@@ -11,15 +12,18 @@ from confluent_kafka import Producer
 from rpk.doctor import group_checks
 from tests.interop.scenario import PROGRAMS
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.external.java_process import running
 from tests.support.external.packages import python_packages
 
 pytestmark = [pytest.mark.interop, pytest.mark.soak, pytest.mark.timeout(600), pytest.mark.provokes]
 
-FAUST = "faust-streaming==0.15.3"
+FAUST = "faust-streaming==0.15.3\naiokafka==0.14.0"  # it does not start with aiokafka 0.15
 
 
-def test_a_table_survives_a_crash_and_its_changelog_is_no_lag(tmp_path, invoke, monkeypatch):
+def test_a_table_survives_a_crash_and_its_changelog_is_no_lag(tmp_path):
+    user = LocalCluster(tmp_path)
+    invoke = partial(user.rpk, expected=None)
     packages = python_packages("faust", FAUST)
     counted = tmp_path / "counted"
     counted.touch()
@@ -35,8 +39,11 @@ def test_a_table_survives_a_crash_and_its_changelog_is_no_lag(tmp_path, invoke, 
         return json.loads(invoke("group", "why", "counter", "--strict", "--format", "json").stdout or "{}")
 
     with BrokerProcess(tmp_path / "broker") as broker:
-        monkeypatch.setenv("RPK_BROKERS", broker.bootstrap)
-        assert invoke("topic", "create", "words", "-p", "2").status == 0
+        user.environment |= {
+            "RPK_BROKERS": broker.bootstrap,
+            "RPK_ADMIN_HOSTS": f"{broker.address}:{broker.admin_port}",
+        }
+        user.rpk("topic", "create", "words", "-p", "2")
         producer = Producer({"bootstrap.servers": broker.bootstrap})
         program = [sys.executable, "-S", str(PROGRAMS / "faust_counts.py"), "worker"]
         command = ["env", f"KAFKA={broker.bootstrap}", f"PYTHONPATH={packages}", *program]

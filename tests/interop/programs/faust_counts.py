@@ -9,13 +9,12 @@ app = faust.App(
     broker=f"kafka://{os.environ['KAFKA']}",
     store="memory://",
     topic_partitions=2,
-    value_serializer="raw",
     web_enabled=False,
 )
-counts = app.Table("counts", default=int, value_serializer="json")
+counts = app.Table("counts", default=int)
 
 
-@app.agent(app.topic("words"))
+@app.agent(app.topic("words", key_serializer="raw", value_serializer="raw"))
 async def count(words):
     async for word in words:
         counts[word.decode()] += 1

@@ -260,6 +260,13 @@ def test_a_refusal_that_explains_no_cause_is_named_without_replacing_the_fix():
     assert cause.fix.startswith("offsets do not show why")
 
 
+def test_the_usual_fix_follows_that_of_a_refusal():
+    refusal = Recorded("session_timeout_rejected", "cannot join", "500 ms", "change the timeout")
+    (cause,) = causes(measurement([(0, 9)], [(0, 9)], recorded=[refusal], **NO_MEMBERS))
+    assert cause.fix.startswith("change the timeout")
+    assert "start the group's consumers" in cause.fix
+
+
 def test_the_cause_of_a_refusal_comes_before_the_refusal():
     def listed(kind, *explains):
         texts = {"area": "groups", "severity": "warning", "summary": kind, "cause": "", "fix": f"fix {kind}"}
@@ -276,7 +283,7 @@ def test_the_cause_of_a_refusal_comes_before_the_refusal():
     effect = "commit_by_removed_member"
     recorded = recorded_by_group([listed(effect), listed("group_poll_timeouts", effect)])
     (cause,) = causes(measurement([(0, 9)], [(0, 9)], recorded=recorded["g"]))
-    assert cause.fix == "fix group_poll_timeouts"
+    assert cause.fix.startswith("fix group_poll_timeouts;")
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from kafka.coordinator.assignors.range import RangePartitionAssignor
 from engine.base.conditions import Kind
 from engine.coordinator.groups import conditions
 from rpk.doctor import group_checks
-from rpk.group import lag_causes
+from rpk.group import diagnosis, lag_causes
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
@@ -20,6 +20,7 @@ LONG_SESSION = {"session.timeout.ms": 3_600_000, "max.poll.interval.ms": 3_600_0
 
 @pytest.fixture
 def broker(invoke, tmp_path, monkeypatch):
+    monkeypatch.setattr(diagnosis, "REFUSALS_SECONDS_MAX", 30.0)
     with BrokerProcess(tmp_path / "broker") as broker:
         monkeypatch.setenv("RPK_BROKERS", broker.bootstrap)
         monkeypatch.setenv("RPK_ADMIN_HOSTS", f"{broker.address}:{broker.admin_port}")
@@ -74,24 +75,28 @@ def test_both_commands_name_refused_commits(invoke, broker, monkeypatch):
             consumer.commit(offsets=[TopicPartition("t", 0, 9, "m" * 5000)], asynchronous=False)
         result, report = why(invoke, "--format", "json"), invoke("doctor", "--format", "json")
     (cause,) = json.loads(result.stdout)["causes"]
-    assert (result.status, cause["cause"], cause["fix"]) == (
-        10,
-        "no_commits",
-        conditions.METADATA_TOO_LARGE.fix,
-    )
+    assert (result.status, cause["cause"]) == (10, "no_commits")
     assert cause["evidence"].startswith("offset commits of group g are rejected because their metadata")
     findings = [each for each in json.loads(report.stdout)["findings"] if each["area"] == "groups"]
-    assert [each["fix"] for each in findings] == [cause["fix"]] * 2
+    fixes = [each["fix"].partition("; if that")[0] for each in (cause, *findings)]
+    assert fixes == [conditions.METADATA_TOO_LARGE.fix] * 3
 
 
 @pytest.mark.integration
-@pytest.mark.parametrize(("assignor", "expected"), [("faust", []), ("range", ["no_commits"])])
-def test_only_faust_need_not_commit_a_changelog(invoke, broker, assignor, expected):
-    assert invoke("topic", "create", "g-counts-changelog").status == 0
-    assert invoke("topic", "produce", "g-counts-changelog", "-z", "none", stdin="x\n" * 10).status == 0
+@pytest.mark.parametrize(
+    ("assignor", "topic", "expected"),
+    [
+        ("faust", "g-counts-changelog", []),
+        ("faust", "other-counts-changelog", ["no_commits"]),
+        ("range", "g-counts-changelog", ["no_commits"]),
+    ],
+)
+def test_only_faust_need_not_commit_its_own_changelog(invoke, broker, assignor, topic, expected):
+    assert invoke("topic", "create", topic).status == 0
+    assert invoke("topic", "produce", topic, "-z", "none", stdin="x\n" * 10).status == 0
     consumer = kafka.KafkaConsumer(
         "t",
-        "g-counts-changelog",
+        topic,
         bootstrap_servers=broker.bootstrap,
         group_id="g",
         enable_auto_commit=False,
