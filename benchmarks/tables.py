@@ -23,8 +23,8 @@ NOT_STEADY = " (Kafka not steady: not compared)"
 HEADLINES = (
     ("one-record batches to 99 partitions with TLS, three brokers", "keyed_tls", 3, RATE, "batches/s"),
     ("large batches with TLS, one broker", "bulk_produce", 1, RATE, "MiB/s"),
-    ("median write latency at 1,000 records/s, one broker", "paced", 1, P50, "ms"),
-    ("median write latency at 1,000 records/s, three brokers", "paced", 3, P50, "ms"),
+    ("median write latency at 1,000 records/s with TLS, one broker", "paced", 1, P50, "ms"),
+    ("median write latency at 1,000 records/s with TLS, three brokers", "paced", 3, P50, "ms"),
 )
 """The README's rows from the comparison: title, workload, number of brokers, figure and unit."""
 FAULT_HEADLINES = {
