@@ -272,6 +272,9 @@ class Simulation:
                     spillover = SpilloverName.parse(key.rpartition("/")[2])
                     if spillover is not None and spillover.last_offset >= listed_end:
                         continue  # a later manifest may reference it
+                    unrecorded = ManifestName.parse(key.rpartition("/")[2])
+                    if unrecorded and unrecorded.number > ManifestName.parse(self.known.manifest).number:
+                        continue  # the controller may still record it
                     stem = key.rpartition("/")[2].removesuffix(".index").removesuffix(".tx")
                     assert stem in {*needed, self.known.manifest, "topic_manifest.json"}, key
             for segment in segments:
