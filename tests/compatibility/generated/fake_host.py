@@ -26,7 +26,7 @@ case " $* " in
 esac
 echo '-- rpk output --'
 case $script in
-*'echo machine='*) cat "$HOST/facts"; echo time=$(date +%s); sed 's/^/config=/' "$HOST/etc/redpanda.yaml" 2>/dev/null; true ;;
+*'machine=$(uname'*) cat "$HOST/facts"; echo time=$(date +%s); sed 's/^/config=/' "$HOST/etc/redpanda.yaml" 2>/dev/null; true ;;
 *'redpanda tune all'*) : >"$HOST/configured"; exit 255 ;;
 *) exec cat >/dev/null ;;
 esac
