@@ -244,7 +244,7 @@ def _is_deserted(group: GroupHistory) -> bool:
 
 def _finding(group: GroupHistory, cause: lag_causes.Cause) -> Finding:
     finding = Finding(AREA, WARNING, cause.finding, cause.evidence, cause.fix)
-    if cause.kind in _RULED_OUT and not cause.is_recorded:
+    if cause.kind in _RULED_OUT:
         return finding._replace(
             evidence=f"{cause.evidence}; records have waited for more than {OVERDUE_S:.0f} s",
             fix=f"{cause.fix}; rpk group why {quote(group.name)} {_RULED_OUT[cause.kind]}",
