@@ -1,4 +1,4 @@
-"""What the brokers have recorded about groups, which is stronger evidence than any sample of their offsets."""
+"""Reads each group's conditions, such as refused joins or commits, from the Admin API's response."""
 
 from __future__ import annotations
 

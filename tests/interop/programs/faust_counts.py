@@ -15,8 +15,8 @@ counts = app.Table("counts", default=int)
 
 
 @app.agent(app.topic("words", key_serializer="raw", value_serializer="raw"))
-async def count(words):
-    async for word in words:
+async def count(stream):
+    async for word in stream:
         counts[word.decode()] += 1
         with open("counted", "a") as file:  # noqa: ASYNC230
             print(counts[word.decode()], file=file)

@@ -8,7 +8,7 @@ from rpk.tune.checks.storage import DataDirectory, check_storage
 
 
 @pytest.mark.parametrize(("filesystem", "is_erased"), [("tmpfs", True), ("ramfs", True), ("ext4", False)])
-def test_the_warning_says_whether_a_reboot_erases_the_records(filesystem, is_erased):
+def test_only_an_in_memory_file_system_warns_of_data_loss(filesystem, is_erased):
     data = DataDirectory(
         path="/data", usable=True, problem="", free_bytes=0, filesystem=filesystem, io_config=True
     )
