@@ -25,6 +25,7 @@ from tests.support.brokers.forked_broker import EXECUTES, ForkServer
 from tests.support.seeds import FIRST_SEED
 
 pytest_plugins = [
+    "tests.support.full_stack",
     "tests.support.journal",
     "tests.support.leaked_clients",
     "tests.support.skips",

@@ -1,0 +1,34 @@
+"""A pytest plugin that ignores the failures of finalizers that run while the stack is full.
+
+Tests of deeply nested input reach the recursion limit on purpose. A garbage collection at that moment makes the
+finalizers of unrelated objects fail. That should be a warning (pyproject.toml), but pytest has no stack left to
+format it, and fails the running test instead.
+"""
+
+import sys
+
+import pytest
+
+FRAMES_NEEDED = 50
+"""More than pytest needs to format a traceback."""
+
+
+class _Nested(int):
+    """Its repr recurses in both Python and C, which have separate limits since Python 3.12."""
+
+    def __repr__(self):
+        return repr(_Nested(self - 1)) if self else ""
+
+
+@pytest.hookimpl(trylast=True)  # after pytest has installed its hook, whose cleanup also removes this one
+def pytest_configure():
+    report = sys.unraisablehook
+
+    def report_unless_stack_is_full(unraisable):
+        try:
+            repr(_Nested(FRAMES_NEEDED))
+        except RecursionError:
+            return
+        report(unraisable)
+
+    sys.unraisablehook = report_unless_stack_is_full
