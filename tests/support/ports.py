@@ -3,14 +3,23 @@
 The range lies below those of `rpk container start --any-port` and of the kernel's ephemeral ports, since
 either could take a port while its broker starts or restarts. Each parallel worker has its own slice and never
 returns a port twice. Tests that hard-code ports use ones below `FIRST`.
+
+A port is unbound until its broker starts, and during a restart. Each process therefore also locks its latest ports
+against concurrent test runs.
 """
 
+import fcntl
 import os
 import random
 import socket
+from collections import deque
 
 FIRST, LAST = 10_000, 19_999
+LOCKED_MAX = 500
 _allocated: set[int] = set()
+_locked: deque[int] = deque()
+_locks = os.open(f"/tmp/rpk-test-ports-{os.getuid()}.lock", os.O_CREAT | os.O_WRONLY | os.O_NOFOLLOW, 0o600)
+"""An empty file, whose byte at the offset of a port is locked. The path ignores TMPDIR, which runs may not share."""
 
 
 def free_ports(count: int) -> list[int]:
@@ -25,16 +34,29 @@ def free_ports(count: int) -> list[int]:
     ports: list[int] = []
     for port in candidates:
         if len(ports) == count:
-            return ports
-        if port not in _allocated and _is_free(port):
+            break
+        if port not in _allocated and _is_free(port) and _lock(port):
             _allocated.add(port)
             ports.append(port)
-    raise RuntimeError("no free ports are left")
+    if len(ports) < count:
+        raise RuntimeError("no free ports are left")
+    return ports
 
 
 def free_port() -> int:
     """Return a port that was free when checked."""
     return free_ports(1)[0]
+
+
+def _lock(port: int) -> bool:
+    try:
+        fcntl.lockf(_locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+    except (BlockingIOError, PermissionError):
+        return False
+    _locked.append(port)
+    if len(_locked) > LOCKED_MAX:
+        fcntl.lockf(_locks, fcntl.LOCK_UN, 1, _locked.popleft())
+    return True
 
 
 def _is_free(port: int) -> bool:
