@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from rpk.client.kafka.groups import OFFSETS_TOPIC, offsets_partitions
 from rpk.client.kafka.model import LATEST
+from rpk.group.faust import Changelogs
 from rpk.group.history import Bounds, GroupHistory, GroupSample
 from rpk.group.lag import counted_partitions
 from rpk.group.lag_causes import is_commit_per_record
@@ -33,6 +34,7 @@ class Sampler:
 
     def __init__(self, client: KafkaClient) -> None:
         self._client = client
+        self._changelogs = Changelogs(client)
         self.group_errors: dict[str, RpkError] = {}
         """The groups of which a sample failed. Their histories are incomplete."""
         self.partition_errors: dict[TopicPartition, RpkError] = {}
@@ -162,7 +164,7 @@ class Sampler:
     def _describe(self, names: Sequence[str]) -> list[GroupDescription]:
         groups = self._client.groups.describe(names)
         self.group_errors |= {each.name: error for each in groups if (error := description_error(each))}
-        return [_without_changelogs(each) for each in groups if each.name not in self.group_errors]
+        return self._changelogs.omit([each for each in groups if each.name not in self.group_errors])
 
     def _samples(self, groups: Sequence[GroupDescription]) -> dict[str, GroupSample]:
         offsets = self._client.groups.offsets_of(groups)
@@ -178,24 +180,6 @@ class Sampler:
         for name, keys in self._client.groups.unstable(active).items():
             samples[name] = samples[name]._replace(unstable=keys)
         return samples
-
-
-def _without_changelogs(group: GroupDescription) -> GroupDescription:
-    """Omit the own changelogs of a Faust application, which subscribes to them but never commits their offsets."""
-    if group.protocol != "faust":
-        return group
-
-    def is_changelog(topic: str) -> bool:
-        return topic.startswith(f"{group.name}-") and topic.endswith("-changelog")
-
-    members = tuple(
-        each._replace(
-            topics=tuple(topic for topic in each.topics if not is_changelog(topic)),
-            assigned=tuple(key for key in each.assigned if not is_changelog(key[0])),
-        )
-        for each in group.members
-    )
-    return group._replace(members=members)
 
 
 def description_error(group: GroupDescription) -> RpkError | None:

@@ -84,16 +84,18 @@ def test_both_commands_name_refused_commits(invoke, broker, monkeypatch):
 
 @pytest.mark.integration
 @pytest.mark.parametrize(
-    ("assignor", "topic", "expected"),
+    ("assignor", "topic", "policy", "expected"),
     [
-        ("faust", "g-counts-changelog", []),
-        ("faust", "other-counts-changelog", ["no_commits"]),
-        ("range", "g-counts-changelog", ["no_commits"]),
+        ("faust", "g-counts-changelog", "compact", []),
+        ("faust", "g-windows-changelog", "compact,delete", []),
+        ("faust", "g-source-changelog", "delete", ["no_commits"]),
+        ("faust", "other-counts-changelog", "compact", ["no_commits"]),
+        ("range", "g-counts-changelog", "compact", ["no_commits"]),
     ],
 )
-def test_only_faust_need_not_commit_its_own_changelog(invoke, broker, assignor, topic, expected):
-    assert invoke("topic", "create", topic).status == 0
-    assert invoke("topic", "produce", topic, "-z", "none", stdin="x\n" * 10).status == 0
+def test_only_faust_need_not_commit_its_own_changelog(invoke, broker, assignor, topic, policy, expected):
+    assert invoke("topic", "create", topic, "-c", f"cleanup.policy={policy}").status == 0
+    assert invoke("topic", "produce", topic, "-k", "k", "-z", "none", stdin="x\n" * 10).status == 0
     consumer = kafka.KafkaConsumer(
         "t",
         topic,
