@@ -28,11 +28,7 @@ def test_every_command_is_a_make_target():
 
 def test_every_soak_part_that_a_runner_can_pass_is_scheduled():
     scheduled = JOBS["soak"]["soak"]["strategy"]["matrix"]["part"]
-    assert [part for part in soak.PARTS if part not in scheduled] == [
-        "infrastructure",
-        "real-host",
-        "kubernetes",
-    ]
+    assert [part for part in soak.PARTS if part not in scheduled] == ["real-host"]
 
 
 @pytest.mark.parametrize("tier", ["test", "integration"])

@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Omitted: infrastructure and kubernetes need cgroup v1, and real-host needs devices that no runner promises.
+        # Omitted: real-host needs devices that no runner promises.
         part:
           - simulation
           - cluster
@@ -36,8 +36,10 @@ jobs:
           - clients
           - deployed
           - ecosystem
+          - infrastructure
           - servers
           - guest
+          - kubernetes
           - installs
           - dependencies
           - properties

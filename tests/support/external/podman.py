@@ -3,13 +3,14 @@
 import resource
 from pathlib import Path
 
-from tests.support.kubernetes.node import CGROUPS, run_isolated
+from tests.support.kubernetes.node import run_isolated
 
 TOOLS = ("podman", "runc", "iptables", "buildah", "catatonit", "debootstrap", "unshare", "ip")
 
 _CONFIG = """
 [containers]
 default_sysctls = []
+pids_limit = 0
 default_ulimits = ["nofile={files}:{files}", "nproc={processes}:{processes}"]
 [network]
 network_backend = "netavark"
@@ -26,9 +27,7 @@ driver = "overlay"
 graphroot = "{directory}/storage"
 runroot = "/run/containers/storage"
 """
-_PREPARE = f"""
-umount {CGROUPS}/memory
-rmdir {CGROUPS}/memory
+_PREPARE = """
 # netavark changes these settings, which belong to the private network namespace.
 mount --bind /proc/sys/net /proc/sys/net
 mount -o remount,bind,rw /proc/sys/net

@@ -1,6 +1,7 @@
 """One Kubernetes node with a pod network and DNS, in namespaces of its own. There is no kube-proxy.
 
 Ending the first process of the namespaces ends everything in them, and the host's settings are read-only there.
+They see cgroup v2 without controllers, which is the same on a host whose controllers belong to v1. No limit is enforced.
 """
 
 import json
@@ -14,6 +15,8 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
+import psutil
+
 from tests.support.kubernetes.control_plane import NAMESPACE, ControlPlane, program
 from tests.support.kubernetes.image import PAUSE, ROOT
 from tests.support.waiting import wait_until
@@ -23,10 +26,6 @@ API_ADDRESS, NODE_ADDRESS = "10.96.0.1", "10.244.0.1"
 ZONE = "fra-1"
 STORAGE_CLASS = "expandable"
 CGROUPS = Path("/sys/fs/cgroup")
-CONTROLLERS = ("cpu", "cpuacct", "cpuset", "devices", "freezer", "blkio", "pids")
-"""The cgroup v1 controllers to isolate. The memory controller stays the host's: read-only for kubelet, and
-hidden from containerd.
-"""
 
 _ISOLATE = f"""
 mount --make-rprivate /
@@ -34,10 +33,7 @@ for each in /run /var/lib /var/log /opt; do mount -t tmpfs none $each; done
 mount --bind /proc/sys /proc/sys
 mount -o remount,bind,ro /proc/sys
 mount -t sysfs -o ro none /sys
-mount -t tmpfs none {CGROUPS}
-for each in {" ".join(CONTROLLERS)}; do mkdir {CGROUPS}/$each; mount -t cgroup -o $each none {CGROUPS}/$each; done
-mkdir {CGROUPS}/memory
-mount -t cgroup -o ro,memory none {CGROUPS}/memory
+mount -t cgroup2 none {CGROUPS}
 mount --make-rshared /var/lib
 mount --make-rshared /run
 echo "nameserver {NODE_ADDRESS}" > /run/resolv.conf
@@ -56,15 +52,21 @@ def missing(tools: tuple[str, ...]) -> str | None:
     """Return why `run_isolated` cannot run `tools` on this host, or None if it can."""
     if os.geteuid() != 0:
         return "needs root"
-    if not all((CGROUPS / name / "tasks").exists() for name in (*CONTROLLERS, "memory")):
-        return "no control groups of version 1"
+    if _hierarchy() is None:
+        return "no control groups of version 2"
     absent = [tool for tool in tools if not shutil.which(tool)]
     return f"{', '.join(absent)} is not installed" if absent else None
 
 
+def _hierarchy() -> Path | None:
+    mounts = psutil.disk_partitions(all=True)
+    return next((Path(each.mountpoint) for each in mounts if each.fstype == "cgroup2"), None)
+
+
 def run_isolated(*argv, timeout_s: float) -> int:
     """Run a command as the first process of the new namespaces, and return its exit status."""
-    groups = [CGROUPS / name / f"rpk-test-{os.getpid()}" for name in CONTROLLERS]
+    # The new parent enables no controller for its child, whatever the host enables.
+    group = _hierarchy() / f"rpk-test-{os.getpid()}" / "node"
     inner = ["--mount", "--net", "--pid", "--ipc", "--uts", "--cgroup", "--mount-proc", "--kill-child"]
     # runc would find the host's cgroup mounts, and the new user namespace could not unmount them.
     command = ["unshare", "--mount", "sh", "-ec", f'umount -R {CGROUPS}; exec "$@"', "sh"]
@@ -75,18 +77,15 @@ def run_isolated(*argv, timeout_s: float) -> int:
             process.stdout.readline()
             for name in ("uid_map", "gid_map"):
                 Path(f"/proc/{process.pid}/{name}").write_text("0 0 65536")
-            for group in groups:
-                group.mkdir()
-                for name in ("cpuset.cpus", "cpuset.mems") if group.parent.name == "cpuset" else ():
-                    (group / name).write_text((group.parent / name).read_text())
-                (group / "cgroup.procs").write_text(str(process.pid))
+            group.mkdir(parents=True)
+            (group / "cgroup.procs").write_text(str(process.pid))
             process.stdin.write(b"\n")
             process.stdin.flush()
             return process.wait(timeout_s)
         finally:
             process.kill()
             process.wait()
-            wait_until(lambda: all(map(_remove_cgroup, groups)), "the node's processes to end")
+            wait_until(lambda: _remove_cgroup(group.parent), "the node's processes to end")
 
 
 def _remove_cgroup(group: Path) -> bool:
@@ -149,11 +148,11 @@ root = "{directory}/containerd"
 sandbox_image = "{PAUSE}"
 restrict_oom_score_adj = true
 disable_apparmor = true
+disable_cgroup = true
 disable_hugetlb_controller = true
 cni = {{bin_dir = "/usr/lib/cni", conf_dir = "{directory}/cni"}}
 """)
-    script = f"mount --make-private {CGROUPS}; umount {CGROUPS}/memory; exec containerd -c {directory}/containerd.toml"
-    plane.spawn("unshare", "--mount", "--propagation=unchanged", "sh", "-ec", script)
+    plane.spawn("containerd", "-c", f"{directory}/containerd.toml")
     wait_until(Path("/run/containerd/containerd.sock").exists, "containerd")
     for name in ("pause.tar", "rpk.tar"):
         subprocess.run(
@@ -175,7 +174,6 @@ def _start_kubelet(plane: ControlPlane) -> None:
         **dict.fromkeys(
             (
                 "cgroupsPerQOS",
-                "failCgroupV1",
                 "failSwapOn",
                 "makeIPTablesUtilChains",
                 "localStorageCapacityIsolation",
