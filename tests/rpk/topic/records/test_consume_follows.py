@@ -5,6 +5,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from rpk.client.kafka.client import connect
 from rpk.config.run import Run
 from rpk.topic.consume_follow import TopicFollower
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
@@ -29,6 +30,12 @@ def grow(rpk, topic):
     rpk.produce(topic, b"added\n", "-p", "1")
     rpk.produce(f"{topic}-new", b"matched\n")
     rpk.produce(f"other-{topic}", b"unrelated\n")
+
+
+def subscriptions(rpk, group):
+    with connect(Run(environment=rpk.environment), timeout_s=WAIT_SECONDS_MAX) as client:
+        [description] = client.groups.describe([group])
+    return description.state, [list(member.topics) for member in description.members]
 
 
 @pytest.fixture
@@ -89,6 +96,8 @@ def test_a_deleted_new_match_does_not_end_the_read(rpk, topic, tmp_path, flags):
         wait_until(lambda: "matched" in path.read_text())
         rpk("delete", f"{topic}-new")
         assert f"{topic}-new was deleted; the read continues" in reader.stderr.readline().decode()
+        if "-g" in flags:  # until this rebalance, a commit in flight would apply to the recreated topic
+            wait_until(lambda: subscriptions(rpk, topic) == ("Stable", [[topic]]))
         rpk("create", f"{topic}-new")
         rpk.produce(f"{topic}-new", b"recreated\n")
         assert reader.wait(WAIT_SECONDS_MAX) == 0
