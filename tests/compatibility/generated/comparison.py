@@ -110,7 +110,8 @@ def observe_both(
     with ThreadPoolExecutor(2) as pool:
         before, after = pool.map(observe, ("old", "new"), (old, new))
     succeeded = [step.succeeded for steps in before for step in steps]
-    assert sum(succeeded) > len(succeeded) / 2, "most steps fail on the old release, so they compare little"
+    # Almost half of the generated command lines are invalid on purpose, and a sample varies around that.
+    assert sum(succeeded) > len(succeeded) / 3, "most steps fail on the old release, so they compare little"
     return [
         Observation(label, given, was, [without_additions(*pair) for pair in zip(was, now, strict=True)])
         for (label, given), was, now in zip(inputs.items(), before, after, strict=True)
