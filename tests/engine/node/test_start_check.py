@@ -193,7 +193,11 @@ def edit(host, seed):
     edits = draw.choices(SETTINGS, k=draw.choice([0, 1, 1, 2]))
     if not edits or draw.random() < 0.2:
         edits.append(draw.choice(FILES))
-    return [(each.__name__, each(host, draw)) for each in edits]
+    applied = [(each.__name__, each(host, draw)) for each in edits]
+    # A broker without its list of members depends on its seeds, whose responses the check cannot know.
+    if (damage_identity.__name__, (["cluster_members", "cluster_members.copy"], True)) in applied:
+        host.node.pop("seed_servers", None)
+    return applied
 
 
 @pytest.mark.parametrize("seed", seeds(8, soak=150))
