@@ -14,7 +14,10 @@ FRAMES_NEEDED = 50
 
 
 class _Nested(int):
-    """Its repr recurses in both Python and C, which have separate limits since Python 3.12."""
+    """Probes the free stack: `repr(_Nested(n))` makes n nested calls.
+
+    Each call passes through Python and C, because Python 3.12 and later limit their recursion separately.
+    """
 
     def __repr__(self):
         return repr(_Nested(self - 1)) if self else ""
