@@ -204,11 +204,16 @@ def produce_denied(call: "Call", topic: str, transactional_id: str | None) -> No
         permissions.require(Operation.WRITE, Resource.TOPIC, topic)
 
 
-def partition_missing(call: "Call", topic: str, index: int, code: int) -> None:
-    """Report a Produce or Fetch request for a partition that this broker does not serve."""
+def partition_missing(
+    call: "Call", topic: str, index: int, code: int, *, is_meant_for_leader: bool = True
+) -> None:
+    """Report a Produce or Fetch request for a partition that this broker does not serve.
+
+    is_meant_for_leader: false for a fetch without a leader epoch, which a monitor may send to every broker.
+    """
     if code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
         topics.partition_unknown(call.services, topic, index, _client(call))
-    elif code == ErrorCode.NOT_LEADER_OR_FOLLOWER:
+    elif code == ErrorCode.NOT_LEADER_OR_FOLLOWER and is_meant_for_leader:
         wrong_broker.not_leader(call.connection, call.client_id, topic, index)
 
 

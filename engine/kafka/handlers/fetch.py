@@ -463,7 +463,13 @@ class _Fetch(delayed_fetch.DelayedFetch):
             if partition is None or not partition.follows:
                 self._must_respond_now = True
                 error = manager.missing_error(self._topic_name, entry.partition)
-                record_conditions.partition_missing(self.call, self._topic_name, entry.partition, error)
+                record_conditions.partition_missing(
+                    self.call,
+                    self._topic_name,
+                    entry.partition,
+                    error,
+                    is_meant_for_leader=entry.current_leader_epoch >= 0,
+                )
                 return wire_fetch.FetchedPartition(entry.partition, error)
         self._partitions.append(partition)
         self._requested.append(entry)

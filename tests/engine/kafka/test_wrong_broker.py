@@ -7,8 +7,10 @@ import pytest
 from engine.base.clock import ManualClock
 from engine.controller.standing import Standing
 from engine.kafka import leader_hints
+from engine.kafka.conditions import records, wrong_broker
 from engine.kafka.conditions.wrong_broker import STREAKS_MAX, WRONG_BROKER, not_leader, other_broker_expected
 from engine.security.session import Session
+from engine.wire.error_codes import ErrorCode
 from tests.support.active_conditions import active_conditions
 
 
@@ -91,3 +93,14 @@ def test_connections_that_expect_another_broker_are_reported_if_they_recur(
         other_broker_expected(SimpleNamespace(services=services, session=session), "checkout", 1)
     assert (WRONG_BROKER.name in active_conditions()) == is_reported
     assert len(services.misdirected) <= STREAKS_MAX
+
+
+@pytest.mark.parametrize("is_meant_for_leader", [True, False])
+def test_only_a_request_that_is_meant_for_the_leader_is_counted(monkeypatch, is_meant_for_leader):
+    counted = []
+    monkeypatch.setattr(wrong_broker, "not_leader", lambda *arguments: counted.append(arguments))
+    call = SimpleNamespace(connection=None, client_id="monitor")
+    records.partition_missing(
+        call, "orders", 0, ErrorCode.NOT_LEADER_OR_FOLLOWER, is_meant_for_leader=is_meant_for_leader
+    )
+    assert bool(counted) == is_meant_for_leader
