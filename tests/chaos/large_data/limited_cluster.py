@@ -193,6 +193,16 @@ def evict(broker: BrokerProcess) -> None:
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+def wal_mib(broker: BrokerProcess) -> float:
+    """Return the size of a stopped broker's write-ahead files, except those that were never written."""
+    size = 0
+    for path in broker.data_directory.rglob("*.wal"):
+        with path.open("rb") as file:
+            if any(file.read(512)):
+                size += path.stat().st_size
+    return size / 2**20
+
+
 def memory_mib(broker: BrokerProcess) -> float:
     """Return the broker's anonymous memory, which the kernel cannot reclaim."""
     return _counter(broker, "status", "RssAnon:") / 1024

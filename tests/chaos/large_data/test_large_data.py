@@ -18,6 +18,7 @@ from tests.chaos.large_data.limited_cluster import (
     memory_mib,
     peak_mib,
     read_mib,
+    wal_mib,
 )
 from tests.chaos.large_data.traffic import PARTITIONS, RECORD_BYTES, LiveTraffic, fill, read, verify
 
@@ -31,7 +32,7 @@ GROWTH_MIB_MAX = {
     "memory at the start after a stop": 4,
     "memory at the start after a kill": 40,  # varies by the size of a WAL file, 32 MiB, with the same data
     "read by the start after a stop": 16,
-    "read by the start after a kill": 64,  # depends on the time since the last checkpoint
+    "read beyond the WAL by the start after a kill": 32,  # depends on the time since the last checkpoint
 }
 """By how much each figure of the large run may exceed that of the small run."""
 
@@ -84,7 +85,11 @@ class Scenario:
             self._start(1, "stop")
         with self._phase("kill", faulty=2):
             cluster.brokers[2].kill()
+            # The start reads every written file, and there are one to four at either size.
+            wal = wal_mib(cluster.brokers[2])
             self._start(2, "kill")
+        total = self.figures_mib["read by the start after a kill"]
+        self.figures_mib["read beyond the WAL by the start after a kill"] = total - wal
         # Broker 2's recovered logs are the source of the refill, so the last replay checks them too.
         cluster.lead_from(2)
         with self._phase("refill", faulty=1, size=backlog_bytes):
