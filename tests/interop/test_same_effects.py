@@ -158,6 +158,7 @@ def test_histories_leave_the_same_log(brokers, seeds):
     now_ms = int(time.time() * 1000)
     histories = [history(seed, now_ms) for seed in seeds]
     for broker in brokers:
+        broker.close()  # a thread could inherit an earlier chunk's connection, idle past the broker's limit
         configs = UNTOUCHED | {broker.segment_config: str(SEGMENT_BYTES)}
         broker.create({each.topic: configs for each in histories})
     comparison = Comparison(brokers, histories)
