@@ -113,7 +113,11 @@ def test_elections_moves_and_a_rolling_restart_are_not_reported(tmp_path):
             local.rpk("container", "start")
             local.wait_until_healthy("after the kill")
             for index in range(PARTITIONS):
-                local.rpk("cluster", "partitions", "move", "orders", "-p", f"{index}:1,2,3")
+                # The restart began a rebalance, and a partition that it is moving refuses another move.
+                move = ("cluster", "partitions", "move", "orders", "-p", f"{index}:1,2,3")
+                wait_until(
+                    lambda move=move: not local.rpk(*move, expected=None).returncode, "the move begins"
+                )
             local.wait_until_healthy("after the moves")
             time.sleep(LASTING_S + 5)
             for broker in local.brokers():
