@@ -102,6 +102,13 @@ def test_a_java_client_that_names_the_expected_broker_is_reported(misdirected, j
     assert f"although it connects to broker 1 at {bootstrap}" in cause
 
 
+def try_move(local, index):
+    """Request a partition's move. Return False if the rebalance that follows a restart is already moving it."""
+    run = local.rpk("cluster", "partitions", "move", "orders", "-p", f"{index}:1,2,3", expected=None)
+    assert run.returncode == 0 or "is being moved already" in run.stderr, (run.stdout, run.stderr)
+    return run.returncode == 0
+
+
 def test_elections_moves_and_a_rolling_restart_are_not_reported(tmp_path):
     local = LocalCluster(tmp_path)
     try:
@@ -113,11 +120,7 @@ def test_elections_moves_and_a_rolling_restart_are_not_reported(tmp_path):
             local.rpk("container", "start")
             local.wait_until_healthy("after the kill")
             for index in range(PARTITIONS):
-                # The restart began a rebalance, and a partition that it is moving refuses another move.
-                move = ("cluster", "partitions", "move", "orders", "-p", f"{index}:1,2,3")
-                wait_until(
-                    lambda move=move: not local.rpk(*move, expected=None).returncode, "the move begins"
-                )
+                wait_until(lambda index=index: try_move(local, index), "the move begins")
             local.wait_until_healthy("after the moves")
             time.sleep(LASTING_S + 5)
             for broker in local.brokers():
