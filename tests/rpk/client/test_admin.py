@@ -282,7 +282,7 @@ def test_a_change_is_unknown_once_any_attempt_may_apply(server, method, first, r
     server.responses = {"/v1/cluster_config": (503, b'{"message": "no leader"}')}
     server.fails_first, server.reason = [first], reason
     with client(server.address) as admin, pytest.raises(TransientError) as caught:
-        admin.deadline = Deadline(0.5)
+        admin.deadline = Deadline(30, retry_s=0.5)  # an attempt that the deadline interrupts is unknown too
         getattr(admin, method)("/v1/cluster_config")
     assert caught.value.message.endswith("the outcome is unknown") == is_unknown
     assert ("rpk cluster config get" in (caught.value.hint or "")) == is_unknown
