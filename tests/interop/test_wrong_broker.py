@@ -13,6 +13,9 @@ import yaml
 from confluent_kafka import OFFSET_BEGINNING, Consumer, Producer, TopicPartition
 
 from engine.kafka.conditions.wrong_broker import LASTING_S, WRONG_BROKER
+from engine.wire.error_codes import ErrorCode
+from rpk.client.kafka.client import connect
+from rpk.config.run import Run
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.waiting import wait_until
@@ -90,6 +93,30 @@ def test_an_address_that_leads_to_another_broker_is_reported(misdirected, client
         cause = reported_cause(misdirected)
     assert f"client '{client}'" in cause
     assert f"although broker 1 at {bootstrap} has led orders/" in cause
+
+
+def test_a_fetch_counts_only_with_a_leader_epoch(misdirected):
+    """A monitor may fetch every partition from every broker, without an epoch."""
+
+    def is_reported_after_fetch(epoch):
+        partitions = [{"partition": index, "current_leader_epoch": epoch} for index in range(PARTITIONS)]
+        topics = [{"topic": "orders", "partitions": partitions}]
+        response = connection.call("Fetch", 11, replica_id=-1, topics=topics)
+        assert ErrorCode.NOT_LEADER_OR_FOLLOWER in {
+            each.error_code for each in response.responses[0].partitions
+        }
+        listed = misdirected.admin("/v1/cluster/conditions")["conditions"]
+        return WRONG_BROKER.name in {each["kind"] for each in listed}
+
+    run = Run()
+    run.options.overrides = [f"brokers={misdirected.brokers[0].bootstrap}"]
+    with connect(run, timeout_s=300) as client:
+        connection = client.node(0)
+        end_s = time.monotonic() + LASTING_S + 10
+        while time.monotonic() < end_s:
+            assert not is_reported_after_fetch(-1)
+            time.sleep(0.5)
+        wait_until(lambda: is_reported_after_fetch(0), "the condition is active")
 
 
 def test_a_java_client_that_names_the_expected_broker_is_reported(misdirected, java_client):
