@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import zlib
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.configs import TOPIC
@@ -13,11 +15,14 @@ if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.groups import GroupDescription
 
+_ASSIGNOR_DATA_BYTES_MAX = 8 << 20
+
 
 class Changelogs:
-    """Recognizes a Faust group's changelogs: the compacted topics named `GROUP-*-changelog`.
+    """Recognizes a Faust group's changelogs, which its assignment lists.
 
-    The name alone decides if the topic's configuration cannot be read. Each topic is described once.
+    Without a readable list, they are the compacted topics named `GROUP-*-changelog`. The name alone decides if
+    the topic's configuration cannot be read. Each topic is described once.
     """
 
     def __init__(self, client: KafkaClient) -> None:
@@ -26,23 +31,36 @@ class Changelogs:
 
     def omit(self, groups: Sequence[GroupDescription]) -> list[GroupDescription]:
         """Return the groups without their changelogs in the members' subscriptions and assignments."""
-        candidates = [_candidates(each) for each in groups]
-        if unknown := sorted(set().union(*candidates).difference(self._is_changelog)):
+        return [_without(group, topics) if (topics := self._of(group)) else group for group in groups]
+
+    def _of(self, group: GroupDescription) -> set[str]:
+        if group.protocol != "faust" or not group.members:
+            return set()
+        # Every member's assignment describes the whole group.
+        if (listed := _listed(group.members[0].assignor_data)) is not None:
+            return listed
+        candidates = _candidates(group)
+        if unknown := sorted(candidates.difference(self._is_changelog)):
             for topic, configs in self._client.configs.describe(
                 TOPIC, unknown, keys=["cleanup.policy"]
             ).items():
                 self._is_changelog[topic] = isinstance(configs, RpkError) or any(
                     "compact" in (each.value or "") for each in configs
                 )
-        return [
-            _without(group, set(filter(self._is_changelog.get, topics))) if topics else group
-            for group, topics in zip(groups, candidates, strict=True)
-        ]
+        return set(filter(self._is_changelog.get, candidates))
+
+
+def _listed(assignor_data: bytes) -> set[str] | None:
+    """Return the changelogs in Faust's assignor data, which is compressed JSON; None if it is unreadable."""
+    try:
+        data = json.loads(zlib.decompressobj().decompress(assignor_data, _ASSIGNOR_DATA_BYTES_MAX))
+        return {topic for topics in data["changelog_distribution"].values() for topic in topics}
+    except (zlib.error, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return None
 
 
 def _candidates(group: GroupDescription) -> set[str]:
-    members = group.members if group.protocol == "faust" else ()
-    topics = {topic for each in members for topic in (*each.topics, *(key[0] for key in each.assigned))}
+    topics = {topic for each in group.members for topic in (*each.topics, *(key[0] for key in each.assigned))}
     return {each for each in topics if each.startswith(f"{group.name}-") and each.endswith("-changelog")}
 
 

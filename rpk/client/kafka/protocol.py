@@ -82,6 +82,11 @@ def assigned_partitions(member_assignment: bytes) -> tuple[tuple[str, int], ...]
     return tuple(sorted((each.topic or "", index) for each in topics for index in each.partitions or ()))
 
 
+def assignor_data(member_assignment: bytes) -> bytes:
+    """Return the assignor's own data in a group member's assignment; empty if it is malformed."""
+    return bytes(_member_data(consumer.ConsumerProtocolAssignment, member_assignment).user_data or b"")
+
+
 def _member_data(kind: Message, data: bytes | None) -> Message:
     # Read as version 0, with which every later version begins: some clients claim a version whose fields they omit.
     try:

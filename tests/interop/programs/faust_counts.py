@@ -1,4 +1,4 @@
-"""A Faust application that counts the records of the topic `words` in a table. KAFKA holds the broker's address."""
+"""A Faust application that counts the records of the topic `words` in tables. KAFKA holds the broker's address."""
 
 import os
 
@@ -12,12 +12,15 @@ app = faust.App(
     web_enabled=False,
 )
 counts = app.Table("counts", default=int)
+# Only the group's assignment shows that this topic is a changelog.
+seen = app.Table("seen", changelog_topic=app.topic("seen-words", compacting=True, internal=True, acks=False))
 
 
 @app.agent(app.topic("words", key_serializer="raw", value_serializer="raw"))
 async def count(stream):
     async for word in stream:
         counts[word.decode()] += 1
+        seen[word.decode()] = True
         with open("counted", "a") as file:  # noqa: ASYNC230
             print(counts[word.decode()], file=file)
 

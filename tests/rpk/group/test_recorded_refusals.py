@@ -1,6 +1,7 @@
 """`rpk group why` and `rpk doctor` name the refusals that the broker has recorded for a group."""
 
 import json
+import zlib
 from contextlib import closing
 
 import kafka
@@ -11,7 +12,7 @@ from kafka.coordinator.assignors.range import RangePartitionAssignor
 from engine.base.conditions import Kind
 from engine.coordinator.groups import conditions
 from rpk.doctor import group_checks
-from rpk.group import diagnosis, lag_causes
+from rpk.group import diagnosis, faust, lag_causes
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
@@ -82,18 +83,52 @@ def test_both_commands_name_refused_commits(invoke, broker, monkeypatch):
     assert fixes == [conditions.METADATA_TOO_LARGE.fix] * 3
 
 
+def listing(*changelogs):
+    distribution = {"http://worker:6066": {each: [0] for each in changelogs}}
+    return zlib.compress(json.dumps({"changelog_distribution": distribution}).encode())
+
+
+def assignor_with(name, data):
+    def assign(cluster, members):
+        assignments = RangePartitionAssignor.assign(cluster, members)
+        for each in assignments.values():
+            each.user_data = data
+        return assignments
+
+    return type("Assignor", (RangePartitionAssignor,), {"name": name, "assign": staticmethod(assign)})
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"",
+        b"text",
+        listing("a")[:20],
+        *map(zlib.compress, (b"\xff", b"[]", b"{}", b"[" * 100_000, b" " * (9 << 20) + b"{}")),
+        *(zlib.compress(b'{"changelog_distribution": %s}' % each) for each in (b"null", b'{"a": 1}')),
+    ],
+    ids=len,
+)
+def test_malformed_assignor_data_lists_nothing(data):
+    assert faust._listed(data) is None
+
+
 @pytest.mark.integration
 @pytest.mark.parametrize(
-    ("assignor", "topic", "policy", "expected"),
+    ("assignor", "data", "topic", "policy", "expected"),
     [
-        ("faust", "g-counts-changelog", "compact", []),
-        ("faust", "g-windows-changelog", "compact,delete", []),
-        ("faust", "g-source-changelog", "delete", ["no_commits"]),
-        ("faust", "other-counts-changelog", "compact", ["no_commits"]),
-        ("range", "g-counts-changelog", "compact", ["no_commits"]),
+        pytest.param("faust", listing("custom"), "custom", "compact", [], id="listed"),
+        pytest.param("faust", listing(), "g-source-changelog", "compact", ["no_commits"], id="unlisted"),
+        ("faust", b"", "g-counts-changelog", "compact", []),
+        ("faust", b"", "g-windows-changelog", "compact,delete", []),
+        ("faust", b"", "g-source-changelog", "delete", ["no_commits"]),
+        ("faust", b"", "other-counts-changelog", "compact", ["no_commits"]),
+        ("range", b"", "g-counts-changelog", "compact", ["no_commits"]),
     ],
 )
-def test_only_faust_need_not_commit_its_own_changelog(invoke, broker, assignor, topic, policy, expected):
+def test_only_faust_need_not_commit_its_own_changelog(
+    invoke, broker, assignor, data, topic, policy, expected
+):
     assert invoke("topic", "create", topic, "-c", f"cleanup.policy={policy}").status == 0
     assert invoke("topic", "produce", topic, "-k", "k", "-z", "none", stdin="x\n" * 10).status == 0
     consumer = kafka.KafkaConsumer(
@@ -103,7 +138,7 @@ def test_only_faust_need_not_commit_its_own_changelog(invoke, broker, assignor, 
         group_id="g",
         enable_auto_commit=False,
         auto_offset_reset="earliest",
-        partition_assignment_strategy=[type("Assignor", (RangePartitionAssignor,), {"name": assignor})],
+        partition_assignment_strategy=[assignor_with(assignor, data)],
     )
     with closing(consumer):
         wait_until(lambda: consumer.poll(10_000), "records arrive")
