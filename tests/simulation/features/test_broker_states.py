@@ -192,6 +192,8 @@ class Scenario:
         await cluster.start()
         await for_each_factor(self._create_topics)
         await for_each_partition(self._fill)
+        # A full replica that lacks a record cannot take over from a failing leader.
+        await until(self._is_replicated, "a follower lacks records")
 
         self._phase = "during"
         await environment.begin(states)
@@ -230,6 +232,15 @@ class Scenario:
     async def _fill(self, factor, index):
         for name in ("kept", "kept", "kept", "expired"):
             await self._require("write", f"{name}-{factor}", index)
+
+    def _is_replicated(self):
+        brokers = self._environment.cluster.brokers
+        return all(
+            brokers[node].cluster.partitions.replica(f"expired-{factor}", index).log.durable_offset > 0
+            for factor, placements in PLACEMENTS.items()
+            for index, nodes in enumerate(placements)
+            for node in nodes
+        )
 
     async def _write_unreplicated(self, factor, index):
         """Give a leader a record before it learns of its followers' states. Later entries wait behind it."""
