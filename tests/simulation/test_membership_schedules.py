@@ -1,14 +1,17 @@
 """Scripted schedules in which replicas and brokers are added and removed."""
 
 import asyncio
+import errno
 from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
 
 from engine.controller.tables.topics import PartitionMetadata
+from engine.wire.error_codes import ErrorCode
+from tests.engine.storage.faulty_disk import Fault
 from tests.simulation.cluster.model import Batch
-from tests.simulation.cluster.script import schedule
+from tests.simulation.cluster.script import run_script, schedule
 
 pytestmark = pytest.mark.integration
 
@@ -192,3 +195,29 @@ async def test_min_insync_replicas_holds_for_a_write_in_flight_when_the_majority
     cluster.resume(2, 3)
     await cluster.move(0, 1, 2)
     await write
+
+
+@pytest.mark.parametrize(("min_insync", "expected"), [(1, ErrorCode.NONE), (3, ErrorCode.REQUEST_TIMED_OUT)])
+def test_a_write_in_flight_when_the_leader_loses_its_removal_of_a_voter(min_insync, expected):
+    async def body(cluster):
+        await cluster.create_topic((0, 1, 2, 3), {"min.insync.replicas": min_insync})
+        await cluster.produce()
+        await cluster.settle()
+        cluster.cut([3])
+        cluster.stall(0, 1, 2)
+        cluster.world.spawn(cluster.history.producers.send(Batch(((b"key", b"value"),))))
+        await asyncio.sleep(0.05)
+        # The response may come after the timeout of the simulated producer.
+        group, response = cluster.replica(0).group, cluster.world.loop.create_future()
+        cluster.replica(0).when_acknowledged(2, -1, response.set_result)
+        cluster.world.shards[0].process.run(group.change_members, group.configuration.removing(3))
+        await asyncio.sleep(0.05)
+        cluster.inject(0, Fault(errno.EROFS, is_lasting=True))
+        cluster.resume(0)
+        await cluster.until(lambda: len(group.configuration.voters) == 4)
+        cluster.heal_disks()
+        assert await response is expected
+        cluster.reconnect()
+        await cluster.move(0, 1, 2)
+
+    run_script(body, shards=(1, 1, 1, 1))

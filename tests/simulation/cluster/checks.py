@@ -169,10 +169,14 @@ class Checks:
 
     # Acknowledgements.
 
-    @staticmethod
-    def copies_required(leader: Partition, acks: int) -> int:
+    def copies_required(self, leader: Partition, acks: int) -> int:
         """Return the number of disks that an acknowledged commit promises."""
-        voters = 1 if leader.group is None else len(leader.group.configuration.voters)
+        own = leader.group
+        voters = 1 if own is None else len(own.configuration.voters)
+        if own is not None and own.leader not in (None, own.node):
+            # A deposed leader whose disk lost a membership change may learn of a commit before it gets that again.
+            successors = (each for each in self._groups[own.group_id, own.leader] if each.term >= own.term)
+            voters = min([voters, *(len(each.configuration.voters) for each in successors)])
         return max(voters // 2 + 1, min(leader.config.min_insync_replicas, voters) if acks == ACKS_ALL else 0)
 
     def check_acknowledged(
