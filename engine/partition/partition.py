@@ -852,10 +852,12 @@ class Partition:
         Followers may still have these batches, so requests keep waiting until the batches are committed, a
         later leader overwrites them, or they time out.
         """
-        if self.config.min_insync_replicas > SMALLEST_MAJORITY:
-            # A lost mark may have removed a voter, so a commit no longer proves enough copies.
-            self.waiters.committed.fail(ErrorCode.REQUEST_TIMED_OUT)
         self._invalidate_producer_state(end_offset)
+
+    def group_marks_lost(self) -> None:
+        """Fail the requests for which a commit no longer proves enough copies: a lost mark may have removed a voter."""
+        if self.config.min_insync_replicas > SMALLEST_MAJORITY:
+            self.waiters.committed.fail(ErrorCode.REQUEST_TIMED_OUT)
 
     async def group_refresh(self) -> None:
         """Rebuild stale producer state after a truncation, without blocking the event loop."""

@@ -771,7 +771,10 @@ class Group:
         self._lost = None
         core = self.core
         self.recent.truncate(offset)
+        marks_before = core.log.end.marks
         core.unsynced_data_lost(offset, marks)
+        if core.log.end.marks < marks_before:
+            self.owner.group_marks_lost()
         self.store.truncate_to(core.log.end, core.log.generation)
         self.process_ready()
         self._report_progress()

@@ -34,6 +34,9 @@ class GroupOwner(Protocol):
         """The log was truncated to `end_offset`; the removed records were never committed."""
         ...
 
+    def group_marks_lost(self) -> None:
+        """The disk lost unsynced marks, so other replicas may know a later configuration."""
+
     def group_data_lost(self, end_offset: int) -> None:
         """The disk lost unsynced records from `end_offset` on; other replicas may have them, and commit them."""
         ...

@@ -218,6 +218,24 @@ def test_a_write_in_flight_when_the_leader_loses_its_removal_of_a_voter(min_insy
         cluster.heal_disks()
         assert await response is expected
         cluster.reconnect()
+        await asyncio.sleep(5)  # the controller's log recovers from the same fault
         await cluster.move(0, 1, 2)
 
     run_script(body, shards=(1, 1, 1, 1))
+
+
+@schedule(shards=FIVE_HOSTS, seeds=[0])
+async def test_a_write_that_only_the_leader_loses_is_acknowledged_by_three_of_five(cluster):
+    await cluster.create_topic((0, 1, 2, 3, 4), {"min.insync.replicas": 3})
+    await cluster.produce()
+    await cluster.settle()
+    cluster.stall(0, 1, 2, 3, 4)
+    cluster.world.spawn(cluster.history.producers.send(Batch(((b"key", b"value"),))))
+    await asyncio.sleep(0.05)
+    response = cluster.world.loop.create_future()
+    cluster.replica(0).when_acknowledged(2, -1, response.set_result)
+    cluster.inject(0, Fault(errno.EROFS, is_lasting=True))
+    cluster.resume(0)
+    await cluster.until(lambda: cluster.replica(0).log.end_offset == 1)
+    cluster.heal_disks()
+    assert await response is ErrorCode.NONE

@@ -57,6 +57,9 @@ class Owner:
     def group_appended(self, header, batch):
         self.appended.append(header.base_offset)
 
+    def group_marks_lost(self):
+        pass
+
     def group_data_lost(self, end_offset):
         self.group_truncated(end_offset)
 
