@@ -7,6 +7,7 @@ import zlib
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.configs import TOPIC
+from rpk.client.kafka.protocol import assignor_data
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:
@@ -37,7 +38,7 @@ class Changelogs:
         if group.protocol != "faust" or not group.members:
             return set()
         # Every member's assignment describes the whole group.
-        if (listed := _listed(group.members[0].assignor_data)) is not None:
+        if (listed := _listed(assignor_data(group.members[0].encoded_assignment))) is not None:
             return listed
         candidates = _candidates(group)
         if unknown := sorted(candidates.difference(self._is_changelog)):
@@ -50,10 +51,10 @@ class Changelogs:
         return set(filter(self._is_changelog.get, candidates))
 
 
-def _listed(assignor_data: bytes) -> set[str] | None:
+def _listed(compressed: bytes) -> set[str] | None:
     """Return the changelogs in Faust's assignor data, which is compressed JSON; None if it is unreadable."""
     try:
-        data = json.loads(zlib.decompressobj().decompress(assignor_data, _ASSIGNOR_DATA_BYTES_MAX))
+        data = json.loads(zlib.decompressobj().decompress(compressed, _ASSIGNOR_DATA_BYTES_MAX))
         return {topic for topics in data["changelog_distribution"].values() for topic in topics}
     except (zlib.error, ValueError, LookupError, TypeError, AttributeError, RecursionError):
         return None

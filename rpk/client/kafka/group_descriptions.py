@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION, RequiredAcls, broker_error
 from rpk.client.kafka.model import SHARE, TopicPartition
-from rpk.client.kafka.protocol import Message, assigned_partitions, assignor_data, subscribed_topics
+from rpk.client.kafka.protocol import Message, assigned_partitions, subscribed_topics
 from rpk.out.errors import RpkError
 
 if TYPE_CHECKING:
@@ -34,8 +34,8 @@ class Member(NamedTuple):
     assigned: tuple[TopicPartition, ...]
     has_left: bool = False
     """Whether it is a static member that has left, and whose assignment is reserved. Classic groups do not tell."""
-    assignor_data: bytes = b""
-    """The user data in the assignment of a classic consumer."""
+    encoded_assignment: bytes = b""
+    """A classic member's assignment as the coordinator stores it, including the assignor's own data."""
 
 
 class GroupDescription(NamedTuple):
@@ -180,9 +180,7 @@ def _classic_description(
             assigned=assigned_partitions(member.member_assignment)
             if item.protocol_type == "consumer"
             else (),
-            assignor_data=assignor_data(member.member_assignment)
-            if item.protocol_type == "consumer"
-            else b"",
+            encoded_assignment=member.member_assignment or b"",
         )
         for member in item.members
     )
