@@ -109,6 +109,8 @@ class RecordConsumer:
         self._known_epochs: dict[TopicPartition, Position] = {}
         """The epochs of start offsets that were committed, or reached by a previous client."""
         self._end_positions: dict[TopicPartition, Position] = {}
+        self._miscounted_ends: dict[TopicPartition, int] = {}
+        """End offsets that librdkafka's position has passed, although no record has been fetched there."""
         self._run = run
         self._watch = StallWatch(run, options, self._lagging_positions)
         self._down_since_s: float | None = None
@@ -291,12 +293,36 @@ class RecordConsumer:
     def _validated_positions(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, Position]:
         """Add the epoch to each offset that is the partition's start or its current position."""
         positions = {}
-        for item in self._consumer.position([self._topic_partition(*key) for key in offsets]):
-            key = (item.topic, item.partition)
-            is_current = item.offset == offsets[key] and item.leader_epoch is not None
-            epoch = item.leader_epoch if is_current else self._known_epoch(key, offsets[key])
-            positions[key] = Position(offsets[key], epoch)
+        for key, current in self._fetched_positions(offsets).items():
+            is_current = current.offset == offsets[key] and current.epoch != NO_EPOCH
+            positions[key] = (
+                current if is_current else Position(offsets[key], self._known_epoch(key, offsets[key]))
+            )
         return positions
+
+    def _fetched_positions(self, keys: Iterable[TopicPartition]) -> dict[TopicPartition, Position]:
+        """Return the position after each partition's last fetched record or marker; negative before the first.
+
+        librdkafka before 2.13.2 counts the end-of-partition event of a batch as a record (its issue 4844).
+        """
+        positions = {}
+        for item in self._consumer.position([self._topic_partition(*key) for key in keys]):
+            key = (item.topic, item.partition)
+            is_miscounted = self._miscounted_ends.get(key) == item.offset - 1
+            positions[key] = Position.of(item.offset - 1 if is_miscounted else item.offset, item.leader_epoch)
+        return positions
+
+    def _note_end(self, key: TopicPartition, offset: int) -> None:
+        self.reached[key] = offset
+        self._miscounted_ends.pop(key, None)
+        if self._fetched_positions([key])[key].offset == offset + 1:
+            self._miscounted_ends[key] = offset
+
+    def _forget_fetched_ends(self, records: list[Message]) -> None:
+        for record in records:
+            key = _key(record)
+            if key in self._miscounted_ends and self._miscounted_ends[key] <= record.offset():
+                del self._miscounted_ends[key]
 
     def finish(self, partitions: Iterable[TopicPartition]) -> None:
         """Stop fetching these partitions."""
@@ -309,7 +335,13 @@ class RecordConsumer:
     def drop(self, topic: str) -> None:
         """Stop reading a topic, and forget its positions: one with the same name may be added later."""
         self.finish([(topic, item.partition) for item in self._consumer.assignment() if item.topic == topic])
-        for state in (self._starts, self.reached, self._known_epochs, self._end_positions):
+        for state in (
+            self._starts,
+            self.reached,
+            self._known_epochs,
+            self._end_positions,
+            self._miscounted_ends,
+        ):
             for key in [key for key in state if key[0] == topic]:
                 del state[key]
 
@@ -333,6 +365,8 @@ class RecordConsumer:
                 messages += self._consumer.consume(self.batch_records - 1, 0)
         if any(map(self._message_error, messages)):
             messages = self._events(messages)
+        if self._miscounted_ends:
+            self._forget_fetched_ends(messages)
         if messages:
             self._down_since_s = None
             if not self._rebalanced:
@@ -407,7 +441,7 @@ class RecordConsumer:
                 self._down_since_s = None
                 topic, partition, offset = message.topic(), message.partition(), message.offset()
                 if topic is not None and partition is not None and offset is not None:
-                    self.reached[topic, partition] = offset
+                    self._note_end((topic, partition), offset)
             elif error.code() == _GROUP_AUTHORIZATION_FAILED and not self._group:
                 pass  # librdkafka looks up the coordinator of the unused placeholder group
             elif error.code() in codes.RECOVERABLE:
@@ -433,8 +467,7 @@ class RecordConsumer:
 
     def _on_invalid_offset(self, key: TopicPartition, offset: int | None) -> None:
         """Handle a partition that librdkafka has stopped. It gives no offset for a truncation."""
-        [item] = self._consumer.position([self._topic_partition(*key)])
-        position = Position.of(item.offset, item.leader_epoch)
+        position = self._fetched_positions([key])[key]
         if position.offset < 0:
             start = self._starts.get(key, -1)
             position = Position(start, self._known_epoch(key, start))
@@ -495,11 +528,11 @@ class RecordConsumer:
 
     def positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each assigned partition; negative where it is not known yet."""
-        positions = {}
-        for item in self._consumer.position(self._consumer.assignment()):
-            key = (item.topic, item.partition)
-            positions[key] = max(item.offset, self._starts.get(key, -1), self.reached.get(key, -1))
-        return positions
+        assigned = ((item.topic, item.partition) for item in self._consumer.assignment())
+        return {
+            key: max(position.offset, self._starts.get(key, -1), self.reached.get(key, -1))
+            for key, position in self._fetched_positions(assigned).items()
+        }
 
     def _lagging_positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each assigned partition that is not known to be at its end."""
