@@ -10,11 +10,12 @@ the partition was finished meanwhile. A `StallWatch` detects corruption that lib
 from __future__ import annotations
 
 import operator
+import re
 import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from itertools import compress, count
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 import confluent_kafka
 
@@ -51,6 +52,12 @@ COMMIT_FAILED = "cannot commit the offsets of the printed records"
 _OUTAGE_MAX_S = 10.0
 _REQUEST_S = 3.0
 _BOOTSTRAP_S = 1.0
+_VERSION = cast(str, confluent_kafka.__version__)  # the package's type stub declares a tuple
+_HAS_SAFE_BATCHES = tuple(map(int, re.findall(r"\d+", _VERSION))) >= (2, 13, 2)
+"""Before 2.13.2, librdkafka's batch read counts an end-of-partition event as a record (its issue 4844).
+
+It then skips a record wherever it resumes at its position, as it does itself in a cooperative rebalance.
+"""
 T = TypeVar("T")
 
 
@@ -109,8 +116,6 @@ class RecordConsumer:
         self._known_epochs: dict[TopicPartition, Position] = {}
         """The epochs of start offsets that were committed, or reached by a previous client."""
         self._end_positions: dict[TopicPartition, Position] = {}
-        self._miscounted_ends: dict[TopicPartition, int] = {}
-        """End offsets that librdkafka's position has passed, although no record has been fetched there."""
         self._run = run
         self._watch = StallWatch(run, options, self._lagging_positions)
         self._down_since_s: float | None = None
@@ -293,36 +298,12 @@ class RecordConsumer:
     def _validated_positions(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, Position]:
         """Add the epoch to each offset that is the partition's start or its current position."""
         positions = {}
-        for key, current in self._fetched_positions(offsets).items():
-            is_current = current.offset == offsets[key] and current.epoch != NO_EPOCH
-            positions[key] = (
-                current if is_current else Position(offsets[key], self._known_epoch(key, offsets[key]))
-            )
-        return positions
-
-    def _fetched_positions(self, keys: Iterable[TopicPartition]) -> dict[TopicPartition, Position]:
-        """Return the position after each partition's last fetched record or marker; negative before the first.
-
-        librdkafka before 2.13.2 counts the end-of-partition event of a batch as a record (its issue 4844).
-        """
-        positions = {}
-        for item in self._consumer.position([self._topic_partition(*key) for key in keys]):
+        for item in self._consumer.position([self._topic_partition(*key) for key in offsets]):
             key = (item.topic, item.partition)
-            is_miscounted = self._miscounted_ends.get(key) == item.offset - 1
-            positions[key] = Position.of(item.offset - 1 if is_miscounted else item.offset, item.leader_epoch)
+            is_current = item.offset == offsets[key] and item.leader_epoch is not None
+            epoch = item.leader_epoch if is_current else self._known_epoch(key, offsets[key])
+            positions[key] = Position(offsets[key], epoch)
         return positions
-
-    def _note_end(self, key: TopicPartition, offset: int) -> None:
-        self.reached[key] = offset
-        self._miscounted_ends.pop(key, None)
-        if self._fetched_positions([key])[key].offset == offset + 1:
-            self._miscounted_ends[key] = offset
-
-    def _forget_fetched_ends(self, records: list[Message]) -> None:
-        for record in records:
-            key = _key(record)
-            if key in self._miscounted_ends and self._miscounted_ends[key] <= record.offset():
-                del self._miscounted_ends[key]
 
     def finish(self, partitions: Iterable[TopicPartition]) -> None:
         """Stop fetching these partitions."""
@@ -335,13 +316,7 @@ class RecordConsumer:
     def drop(self, topic: str) -> None:
         """Stop reading a topic, and forget its positions: one with the same name may be added later."""
         self.finish([(topic, item.partition) for item in self._consumer.assignment() if item.topic == topic])
-        for state in (
-            self._starts,
-            self.reached,
-            self._known_epochs,
-            self._end_positions,
-            self._miscounted_ends,
-        ):
+        for state in (self._starts, self.reached, self._known_epochs, self._end_positions):
             for key in [key for key in state if key[0] == topic]:
                 del state[key]
 
@@ -352,7 +327,7 @@ class RecordConsumer:
             self._resume_truncated()
         self._watch.check()
         self._rebalanced = False
-        messages: list[Message] = self._consumer.consume(self.batch_records, 0)
+        messages = self._dequeue(self.batch_records)
         if not messages:
             with self._waiting("records"):
                 first = self._consumer.poll(timeout_s)
@@ -362,15 +337,25 @@ class RecordConsumer:
                 return []
             messages = [first]
             if self.batch_records > 1:
-                messages += self._consumer.consume(self.batch_records - 1, 0)
+                messages += self._dequeue(self.batch_records - 1)
         if any(map(self._message_error, messages)):
             messages = self._events(messages)
-        if self._miscounted_ends:
-            self._forget_fetched_ends(messages)
         if messages:
             self._down_since_s = None
             if not self._rebalanced:
                 messages = self._in_order(messages)
+        return messages
+
+    def _dequeue(self, limit: int) -> list[Message]:
+        """Return up to `limit` queued messages, without waiting."""
+        if _HAS_SAFE_BATCHES:
+            return cast("list[Message]", self._consumer.consume(limit, 0))
+        messages: list[Message] = []
+        # A batch must end at a rebalance, after which a partition may start again at an earlier offset.
+        while len(messages) < limit and not self._rebalanced:
+            if (message := self._consumer.poll(0)) is None:
+                break
+            messages.append(message)
         return messages
 
     def check_readable(self) -> None:
@@ -441,7 +426,7 @@ class RecordConsumer:
                 self._down_since_s = None
                 topic, partition, offset = message.topic(), message.partition(), message.offset()
                 if topic is not None and partition is not None and offset is not None:
-                    self._note_end((topic, partition), offset)
+                    self.reached[topic, partition] = offset
             elif error.code() == _GROUP_AUTHORIZATION_FAILED and not self._group:
                 pass  # librdkafka looks up the coordinator of the unused placeholder group
             elif error.code() in codes.RECOVERABLE:
@@ -467,7 +452,8 @@ class RecordConsumer:
 
     def _on_invalid_offset(self, key: TopicPartition, offset: int | None) -> None:
         """Handle a partition that librdkafka has stopped. It gives no offset for a truncation."""
-        position = self._fetched_positions([key])[key]
+        [item] = self._consumer.position([self._topic_partition(*key)])
+        position = Position.of(item.offset, item.leader_epoch)
         if position.offset < 0:
             start = self._starts.get(key, -1)
             position = Position(start, self._known_epoch(key, start))
@@ -528,11 +514,11 @@ class RecordConsumer:
 
     def positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each assigned partition; negative where it is not known yet."""
-        assigned = ((item.topic, item.partition) for item in self._consumer.assignment())
-        return {
-            key: max(position.offset, self._starts.get(key, -1), self.reached.get(key, -1))
-            for key, position in self._fetched_positions(assigned).items()
-        }
+        positions = {}
+        for item in self._consumer.position(self._consumer.assignment()):
+            key = (item.topic, item.partition)
+            positions[key] = max(item.offset, self._starts.get(key, -1), self.reached.get(key, -1))
+        return positions
 
     def _lagging_positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each assigned partition that is not known to be at its end."""
