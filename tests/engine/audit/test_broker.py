@@ -19,6 +19,7 @@ from engine.kafka.dispatch import load_handlers
 from engine.wire.api_keys import ApiKey
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask
+from tests.support.waiting import wait_until
 
 TOPIC = "_redpanda.audit_log"
 UNRECORDED = {ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE}
@@ -159,12 +160,14 @@ def test_events_record_the_principal_operation_and_outcome(audited):
 
     audited.set(audit_enabled=False)
     audited.wait_for(type_uid=600204)
-    config_changed = [
-        event
-        for event in audited.events()
-        if event.get("api", {}).get("operation") == "PUT /v1/cluster_config"
-    ]
-    assert len(config_changed) == 3, "who switched it on, and who off"
+
+    def config_changes():
+        events = audited.events()
+        return [each for each in events if each.get("api", {}).get("operation") == "PUT /v1/cluster_config"]
+
+    # A request is audited when it completes, so its event can be in the batch after the stop event.
+    wait_until(lambda: len(config_changes()) >= 3, "the request that disabled auditing")
+    assert len(config_changes()) == 3, "who switched it on, and who off"
 
 
 @pytest.mark.integration
