@@ -1,6 +1,4 @@
-"""The schemas of all messages up to Kafka 4.2, with one line per field.
-
-ApiVersions, DeleteGroups, StreamsGroupDescribe, StreamsGroupHeartbeat and TxnOffsetCommit follow Kafka 4.4.
+"""The schemas of all messages up to Kafka 4.4, with one line per field.
 
     name type [first-last] [?first-last] [#tag] [=default]
 
@@ -612,7 +610,7 @@ transactional_id string
 group_id string
 producer_id int64
 producer_epoch int16
-generation_id int32 3+ =-1
+generation_id_or_member_epoch int32 3+ =-1
 member_id string 3+
 group_instance_id string 3+ ? =null
 topics []{}
@@ -2221,6 +2219,53 @@ responses []{}
   topic_id uuid
   error_code int16
   error_message string ? =null
+""",
+    ),
+    93: (
+        """StreamsGroupTopologyDescriptionUpdateRequest 0-0 flexible 0
+group_id string
+member_id string
+topology_epoch int32
+topology_description {}
+  subtopologies []{}
+    subtopology_id string
+    nodes []{}
+      name string
+      node_type int8
+      source_topics []string
+      sink_topic string ? =null
+      stores []string
+      successors []string
+  global_stores []{}
+    source {}
+      name string
+      node_type int8
+      source_topics []string
+      sink_topic string ? =null
+      stores []string
+      successors []string
+    processor {}
+      name string
+      node_type int8
+      source_topics []string
+      sink_topic string ? =null
+      stores []string
+      successors []string
+""",
+        """StreamsGroupTopologyDescriptionUpdateResponse 0-0 flexible 0
+throttle_time_ms int32
+error_code int16
+error_message string ? =null
+""",
+    ),
+    94: (
+        """UnregisterControllerRequest 0-0 flexible 0
+controller_id int32
+""",
+        """UnregisterControllerResponse 0-0 flexible 0
+throttle_time_ms int32
+error_code int16
+error_message string ?
 """,
     ),
 }

@@ -1941,7 +1941,7 @@ def _transactional_offsets(r: Recorder, begin: Callable[[str], dict[str, object]
         r.request_unrecorded(ApiKey.ADD_OFFSETS_TO_TXN, own_producer | {"group_id": group}, 3)
         body = own_producer | {
             "group_id": group,
-            "generation_id": -1,
+            "generation_id_or_member_epoch": -1,
             "member_id": "",
             "group_instance_id": None,
             "topics": [
@@ -1964,12 +1964,12 @@ def _transactional_offsets(r: Recorder, begin: Callable[[str], dict[str, object]
             "offsets of a group with a generation",
             key,
             version,
-            body | {"generation_id": 3, "member_id": "x"},
+            body | {"generation_id_or_member_epoch": 3, "member_id": "x"},
         )
         (topic,) = body["topics"]
         unknown = topic | {"name": "missing", "topic_id": UNKNOWN_TOPIC_ID}
         r.ask("offsets of an unknown topic", key, version, body | {"topics": [topic, unknown]})
-        absent = {"group_id": f"absent-{version}", "generation_id": 3, "member_id": "x"}
+        absent = {"group_id": f"absent-{version}", "generation_id_or_member_epoch": 3, "member_id": "x"}
         r.request_unrecorded(ApiKey.ADD_OFFSETS_TO_TXN, own_producer | {"group_id": absent["group_id"]}, 3)
         r.ask("offsets of an unknown group", key, version, body | absent)
         r.request_unrecorded(ApiKey.END_TXN, own_producer | {"committed": True}, 3)

@@ -79,7 +79,7 @@ async def handle(request: "TxnOffsetCommitRequest", context: RequestContext) -> 
         stored = await services.coordinator.commit_in_transaction(
             TransactionalCommitRequest(
                 group_id=request.group_id,
-                generation=request.generation_id,
+                generation=request.generation_id_or_member_epoch,
                 member_id=request.member_id,
                 group_instance_id=request.group_instance_id,
                 offsets=tuple(offsets.values()),

@@ -4,7 +4,6 @@
     python tests/engine/wire/message_schemas_from_kio.py --rewrite  write the file
 
 kio has a class per message and version; the table has a line per field with the versions it lives in.
-Versions that kio does not have yet are in `AFTER_KIO`.
 """
 
 import datetime
@@ -28,71 +27,7 @@ WIRE_TYPES = {
 UNITLESS = {(41, "issue_timestamp"), (41, "expiry_timestamp"), (41, "max_timestamp")}
 NULLABLE_TYPES = ("string", "bytes", "records")
 
-
-def _description_node(indent):
-    """Return the fields of a node in a topology description (KIP-1331), each on a new line."""
-    node = (
-        "name string",
-        "node_type int8",
-        "source_topics []string",
-        "sink_topic string ? =null",
-        "stores []string",
-        "successors []string",
-    )
-    return "".join(f"\n{' ' * indent}{line}" for line in node)
-
-
-DESCRIBED_STREAMS_GROUP_V1 = f"""
-  topology_description {{}} 1+ ? =null
-    subtopologies []{{}}
-      subtopology_id string
-      nodes []{{}}{_description_node(8)}
-    global_stores []{{}}
-      source {{}}{_description_node(8)}
-      processor {{}}{_description_node(8)}
-  topology_description_status int8 1+
-  assignor_name string 1+ ? =null"""
-
-AFTER_KIO = {
-    "ApiVersionsRequest": (
-        ("0-4 flexible", "0-5 flexible"),
-        ("version string 3+", "version string 3+\ncluster_id string 5+ ? =null\nnode_id int32 5+ =-1"),
-    ),
-    "ApiVersionsResponse": (("0-4 flexible", "0-5 flexible"),),
-    "DeleteGroupsRequest": (("0-2 flexible", "0-3 flexible"),),
-    "DeleteGroupsResponse": (
-        ("0-2 flexible", "0-3 flexible"),
-        ("  error_code int16", "  error_code int16\n  error_message string 3+ ? =null"),
-    ),
-    "StreamsGroupDescribeRequest": (
-        ("0-0 flexible", "0-1 flexible"),
-        ("operations bool", "operations bool\ninclude_topology_description bool 1+"),
-    ),
-    "StreamsGroupDescribeResponse": (
-        ("0-0 flexible", "0-1 flexible"),
-        ("=-2147483648", "=-2147483648" + DESCRIBED_STREAMS_GROUP_V1),
-    ),
-    "StreamsGroupHeartbeatRequest": (("0-0 flexible", "0-1 flexible"),),
-    "StreamsGroupHeartbeatResponse": (
-        ("0-0 flexible", "0-1 flexible"),
-        ("acceptable_recovery_lag int32", "acceptable_recovery_lag_legacy int32 0-0"),
-        ("offset_interval_ms int32", "offset_interval_ms int32\nacceptable_recovery_lag int64 1+ =-1"),
-        ("endpoint_information_epoch", "topology_description_required bool 1+\nendpoint_information_epoch"),
-    ),
-    "TxnOffsetCommitRequest": (
-        ("0-5 flexible", "0-6 flexible"),
-        ("  name string", "  name string 0-5\n  topic_id uuid 6+"),
-    ),
-    "TxnOffsetCommitResponse": (
-        ("0-5 flexible", "0-6 flexible"),
-        ("  name string", "  name string 0-5\n  topic_id uuid 6+"),
-    ),
-}
-"""Message → (old, new) replacements, from common/message/*.json in the kafka-clients 4.4.0 jar."""
-
-HEAD = '''"""The schemas of all messages up to Kafka 4.2, with one line per field.
-
-ApiVersions, DeleteGroups, StreamsGroupDescribe, StreamsGroupHeartbeat and TxnOffsetCommit follow Kafka 4.4.
+HEAD = '''"""The schemas of all messages up to Kafka 4.4, with one line per field.
 
     name type [first-last] [?first-last] [#tag] [=default]
 
@@ -225,9 +160,6 @@ def render():
         out.append(f"    {api_key}: (\n")
         for load in (load_request_schema, load_response_schema):
             body = "\n".join(message(api_key, load))
-            for old, new in AFTER_KIO.get(body.partition(" ")[0], ()):
-                assert body.count(old) == 1, f"kio has changed: update AFTER_KIO for {old!r}"
-                body = body.replace(old, new)
             out.append(f'        """{body}\n""",\n')
         out.append("    ),\n")
     out.append("}\n")

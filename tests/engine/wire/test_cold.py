@@ -35,7 +35,6 @@ FUZZ_SETTINGS = settings(
     max_examples=examples(15),
     suppress_health_check=[HealthCheck.too_slow, HealthCheck.data_too_large, HealthCheck.filter_too_much],
 )
-RENAMED_AFTER_KIO = {"acceptable_recovery_lag": "acceptable_recovery_lag_legacy"}
 MILLISECOND = datetime.timedelta(milliseconds=1)
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
 
@@ -50,7 +49,7 @@ def plain(value, kafka_type=None):
     """Convert a kio value to the representation that the engine's codec uses."""
     if is_dataclass(value):
         return {
-            (RENAMED_AFTER_KIO.get(field.name, field.name), field.name + "_ms"): plain(
+            (field.name, field.name + "_ms"): plain(
                 getattr(value, field.name), field.metadata.get("kafka_type")
             )
             for field in fields(value)
