@@ -174,6 +174,9 @@ class LeaderState:
         for mark in log.marks[max(progress.refill[1] - log.start.marks, 0) :]:
             if mark.configuration is not None:
                 return mark.after
+        if self.transfer_target == node:
+            # It ignores a transfer until it is complete, and repeated transfers would refuse its mark forever.
+            self.transfer_target = None
         refused = self.refusal(0)
         if refused is not None:
             raise refused

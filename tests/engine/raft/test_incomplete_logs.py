@@ -380,6 +380,20 @@ def test_a_transfer_to_an_unverified_voter_leaves_a_leader():
     assert leaders(group) != []
 
 
+def test_a_transfer_to_an_unverified_voter_does_not_block_its_refill():
+    """The voter ignores the transfer, and a drain repeats it as soon as it has timed out."""
+    group = replicated()
+    restart(group, 2, Integrity.UNVERIFIED)
+    run(group, 4)
+    group[1].transfer_leadership(NodeId(2))
+    refill(group, 1, 2)
+    assert group[2].integrity is Integrity.COMPLETE
+    group[1].transfer_leadership(NodeId(2))
+    group.drain(1)
+    run(group, 4)
+    assert leaders(group) == [2]
+
+
 # --- divergence
 
 
