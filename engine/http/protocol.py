@@ -36,6 +36,10 @@ CONNECTION_LIMIT = Kind(
 )
 
 
+class _UpgradeOffered(Exception):
+    """Ends uvicorn's parsing of a request that offers an upgrade. The argument is the offset after its headers."""
+
+
 class BoundedProtocol(HttpToolsProtocol):
     """An HTTP connection that is closed if a request's headers are too large or too slow."""
 
@@ -49,10 +53,6 @@ class BoundedProtocol(HttpToolsProtocol):
         super().__init__(config, server_state, app_state, _loop)
         self._head_bytes = 0
         self._head_deadline: asyncio.TimerHandle | None = None
-        self._received = b""
-        """The data being parsed."""
-        self._to_reparse = b""
-        """The data to parse next: a request without its Upgrade header, and everything after its headers."""
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as uvicorn's own
         super().connection_made(transport)
@@ -66,13 +66,15 @@ class BoundedProtocol(HttpToolsProtocol):
         self.pipeline.clear()
         self.cycle = None  # type: ignore[assignment]  # as before the first request
 
-    def data_received(self, data: bytes) -> None:
+    def data_received(self, data: bytes | memoryview) -> None:
         """Parse `data` and enforce the header size limit."""
         self._head_bytes += len(data)
-        self._received = data
-        while self._received:
-            super().data_received(self._received)
-            self._received, self._to_reparse = self._to_reparse, b""
+        while True:
+            try:
+                super().data_received(data)
+                break
+            except _UpgradeOffered as offer:
+                data = self._without_upgrade(memoryview(data)[offer.args[0] :])
         if self._head_deadline is not None and self._head_bytes > HEAD_BYTES_MAX:
             if self.cycle is None or self.cycle.response_complete:
                 self.transport.write(HEAD_TOO_LARGE)
@@ -90,6 +92,9 @@ class BoundedProtocol(HttpToolsProtocol):
         if self._is_upgrade_request():
             return
         self._head_arrived()
+        if not any(name == b"host" for name, _ in self.headers):
+            # Hand-written health probes omit it, which uvicorn refuses since 0.59.
+            self.headers.append((b"host", b""))
         # uvicorn's own server would refresh Date once a second (RFC 9110, 6.6.1); rpk doctor uses it to
         # compare clocks.
         self.server_state.default_headers = [(b"date", formatdate(usegmt=True).encode())]
@@ -111,20 +116,19 @@ class BoundedProtocol(HttpToolsProtocol):
         return self.parser.should_upgrade() and any(name == b"upgrade" for name, _ in self.headers)
 
     def _unsupported_upgrade_warning(self) -> None:
-        """Ignore the offered upgrade and parse the request again without it (RFC 9110, 7.8).
-
-        uvicorn calls this when the parser stops after the headers, and would treat the body as data of the
-        other protocol.
-        """
+        """Interrupt uvicorn, whose parser has stopped after the headers and would not read the body."""
         parser_error = sys.exception()
-        if not isinstance(parser_error, HttpParserUpgrade) or not self._is_upgrade_request():
-            return
+        if isinstance(parser_error, HttpParserUpgrade) and self._is_upgrade_request():
+            raise _UpgradeOffered(parser_error.args[0])
+
+    def _without_upgrade(self, rest: memoryview) -> bytes:
+        """Reset the parser, and return the request without its offer (RFC 9110, 7.8), followed by `rest`."""
         method, version = self.parser.get_method(), self.parser.get_http_version().encode()
         head = [b"%b %b HTTP/%b\r\n" % (method, self.url, version)]
         head += [b"%b: %b\r\n" % header for header in self.headers if header[0] != b"upgrade"]
-        self._to_reparse = b"".join((*head, b"\r\n", memoryview(self._received)[parser_error.args[0] :]))
         self.parser = HttpRequestParser(self)
         self.parser.set_dangerous_leniencies(lenient_data_after_close=True)  # as uvicorn's own
+        return b"".join((*head, b"\r\n", rest))
 
     def _await_head(self) -> None:
         self._head_bytes = 0

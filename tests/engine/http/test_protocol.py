@@ -69,6 +69,10 @@ def test_pipelined_upgrade_offers_all_get_responses():
     assert asyncio.run(response_bodies([GET % UPGRADE_HEADERS * 1500], 1500)) == [b"GET /e=;"] * 1500
 
 
+def test_request_without_a_host_header_is_served():
+    assert asyncio.run(response_bodies([b"GET /e HTTP/1.1\r\n\r\n"], 1)) == [b"GET /e=;"]
+
+
 def test_request_beyond_the_connection_limit_is_a_condition():
     assert asyncio.run(response_bodies([GET % b""], 1, limit=2)) == [b"GET /e=;"]
     assert TABLE.active() == []
