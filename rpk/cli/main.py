@@ -65,11 +65,13 @@ def _conceal(arguments: list[str]) -> None:
     from rpk.system.command_line import conceal
 
     pairs = zip(arguments, redact_arguments(arguments), strict=True)
-    conceal(
-        (word, len(os.path.commonprefix([word, shown])))  # noqa: RUF071 - these are texts
-        for word, shown in pairs
-        if word != shown
-    )
+    conceal((word, _common_length(word, shown)) for word, shown in pairs if word != shown)
+
+
+def _common_length(first: str, second: str) -> int:
+    """Return the length of the common prefix of two strings."""
+    length = min(len(first), len(second))
+    return next((at for at in range(length) if first[at] != second[at]), length)
 
 
 def _as_utf8(word: str) -> str:
