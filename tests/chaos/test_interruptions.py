@@ -7,6 +7,7 @@ import subprocess
 import threading
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -83,13 +84,10 @@ def _fill_and_free(disk: Path) -> None:
             load.wait_for_progress(200)
             wait_until_preallocated(broker.data_directory)
             ballast = disk / "ballast"
-            with ballast.open("wb") as file:
-                try:
-                    while True:
-                        file.write(bytes(1 << 20))
-                        file.flush()
-                except OSError:
-                    pass
+            # Unbuffered, because closing the file would otherwise repeat the failed write.
+            with ballast.open("wb", buffering=0) as file, suppress(OSError):
+                while True:
+                    file.write(bytes(1 << 20))
             codes = _wait_for_rejection(broker)
             assert codes == {STORAGE_ERROR}
             read = read_all(broker.bootstrap, "full", PARTITIONS)
