@@ -15,9 +15,9 @@ NOT_SOURCE = shutil.ignore_patterns(
 class Environment:
     """A new virtual environment with its own config and state directories. Compilation is off by default."""
 
-    def __init__(self, root):
+    def __init__(self, root, python=sys.executable):
         self.root = root
-        subprocess.run([sys.executable, "-m", "venv", root], check=True)
+        subprocess.run([python, "-m", "venv", root], check=True)
         inherited = ("RPK_", "REDPANDA_", "PYTHON", "GIT_")
         self.variables = {
             key: value for key, value in os.environ.items() if not key.startswith(inherited)

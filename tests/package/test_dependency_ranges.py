@@ -1,10 +1,12 @@
 """Run the library-dependent tests with the lowest and newest allowed dependencies. Needs the package index."""
 
-import sys
 import tomllib
 
 import pytest
 from packaging.requirements import Requirement
+
+from tests.package.conftest import Environment
+from tests.support.external.conda_python import OLDEST, conda_python
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
 
@@ -47,9 +49,9 @@ def lower_bounds(project):
 
 
 @pytest.mark.parametrize("end", ["lowest", "newest"])
-def test_suite_passes_at_each_end_of_the_dependency_ranges(end, environment, source):
-    if end == "lowest" and sys.version_info[:2] != (3, 11):
-        pytest.skip("the lowest versions have wheels for the lowest supported Python only")
+def test_suite_passes_at_each_end_of_the_dependency_ranges(end, environment, source, tmp_path):
+    if end == "lowest":  # these versions have wheels for the lowest supported Python only
+        environment = Environment(tmp_path / "oldest", conda_python(OLDEST))
     pyproject = tomllib.loads((source / "pyproject.toml").read_text())
     pins = list(lower_bounds(pyproject["project"])) if end == "lowest" else []
     tools = [line for line in pyproject["dependency-groups"]["dev"] if Requirement(line).name in TEST_TOOLS]

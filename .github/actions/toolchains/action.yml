@@ -3,7 +3,7 @@ description: Install Python and the toolchains from which the tests build real c
 inputs:
   python:
     description: The Python version.
-    default: "3.11"
+    default: "3.14"
 runs:
   using: composite
   steps:
@@ -13,14 +13,14 @@ runs:
     - uses: actions/setup-java@v5
       with:
         distribution: temurin
-        java-version: "17"
+        java-version: "25"
     - uses: actions/setup-go@v6
       with:
-        go-version: stable
+        go-version: "1.27"
         cache: false
     - uses: actions/setup-node@v6
       with:
-        node-version: "22"
+        node-version: "26"
     - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
