@@ -1,20 +1,19 @@
 """Disk images for the qemu guest: a cached Debian system that boots through GRUB, and rpk from the work tree."""
 
-import compileall
 import hashlib
 import shutil
 import struct
 import subprocess
 import tempfile
-from importlib import metadata
+import tomllib
 from pathlib import Path
 
-from packaging.requirements import Requirement
-
 from tests.support.cache import locked
+from tests.support.external.conda_python import conda_python
 
 ROOT = Path(__file__).resolve().parents[3]
-SUITE = "bookworm"
+SUITE, PYTHON = "bookworm", "3.11"
+NOT_SOURCE = shutil.ignore_patterns("*.so", "*.c", "__pycache__")
 # tiny-initramfs only satisfies the kernel's dependency: NVMe and ext4 are built in, so no initramfs is needed.
 PACKAGES = (
     "systemd-sysv,udev,dbus,mount,linux-image-cloud-amd64,tiny-initramfs,grub-pc,python3,iproute2,ethtool,"
@@ -104,13 +103,12 @@ def rpk_disk(image: Path) -> Path:
     with tempfile.TemporaryDirectory(dir=image.parent) as directory:
         tree = Path(directory)
         for package in ("rpk", "engine"):
-            shutil.copytree(ROOT / package, tree / package, ignore=shutil.ignore_patterns("*.so", "*.c"))
-            compileall.compile_dir(tree / package, quiet=1)
-        for distribution in _dependencies("rpk"):
-            for file in distribution.files or ():
-                if ".." not in file.parts and (source := Path(file.locate())).is_file():
-                    (tree / file).parent.mkdir(parents=True, exist_ok=True)
-                    shutil.copy2(source, tree / file)
+            shutil.copytree(ROOT / package, tree / package, ignore=NOT_SOURCE)
+        python = conda_python(PYTHON)
+        _run(python, "-m", "compileall", "-q", tree)
+        dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
+        locked_wheels = ("--only-binary=:all:", "--constraint", ROOT / "requirements.lock")
+        _run(python, "-m", "pip", "install", "--quiet", "--target", tree, *locked_wheels, *dependencies)
         return format_disk(image, "rpk", 1024, tree)
 
 
@@ -121,19 +119,6 @@ def format_disk(image: Path, label: str, mib: int, tree: Path | None = None, *, 
     contents = ("-d", tree) if tree else ()
     _run("mke2fs", "-qF", "-t", "ext4", "-L", label, "-E", f"offset={offset}", *contents, image, f"{mib}M")
     return image
-
-
-def _dependencies(name: str) -> list[metadata.Distribution]:
-    """The installed distributions that `name` requires, transitively and without extras."""
-    distributions: dict[str, metadata.Distribution] = {}
-    pending = list(metadata.requires(name) or ())
-    while pending:
-        requirement = Requirement(pending.pop())
-        applies = requirement.marker is None or requirement.marker.evaluate({"extra": ""})
-        if applies and requirement.name not in distributions:
-            distributions[requirement.name] = metadata.distribution(requirement.name)
-            pending += distributions[requirement.name].requires or ()
-    return list(distributions.values())
 
 
 def _install_debian(root: Path) -> None:
