@@ -65,7 +65,11 @@ def test_wall_clock_jumps_and_monotonic_does_not(shimmed_process, offset_ms):
     assert abs(measure()[0] - time.time()) < 20
 
 
-@pytest.mark.parametrize("line", ["\n", "d\n", "p\n"], ids=["pwritev", "dsync", "pwrite"])
+# conda-forge's Python cannot pass flags to a write.
+WRITES = {"pwritev": "\n", "pwrite": "p\n"} | ({"dsync": "d\n"} if hasattr(os, "RWF_DSYNC") else {})
+
+
+@pytest.mark.parametrize("line", WRITES.values(), ids=WRITES)
 def test_disk_delay_applies_to_writes_and_syncs(shimmed_process, line):
     shim, measure = shimmed_process
     shim.set_disk(sync_delay_us=300_000, write_delay_us=200_000)

@@ -51,6 +51,8 @@ sysconfig.get_config_vars()
 for module, names in REMOVED.items():
     for name in names.split():
         vars(module).pop(name, None)
+if hasattr(os, "process_cpu_count"):
+    os.process_cpu_count = os.cpu_count  # as os defines it without sched_getaffinity
 fcntl.F_FULLFSYNC, fcntl.fcntl = 51, _with_full_sync
 os.stat = _stat_in_any_case
 sys.addaudithook(_hide_kernel_trees)
