@@ -3,10 +3,9 @@
 A copy of a shard's directory, taken while its host is stopped, is what a power cut leaves if nothing is synced later.
 """
 
-import os
 import shutil
 import signal
-from contextlib import closing
+from contextlib import closing, suppress
 
 import psutil
 import pytest
@@ -38,19 +37,19 @@ class Host:
     def freeze(self):
         process = psutil.Process(self.broker.pid)
         processes = [process, *process.children(recursive=True)]
-        os.killpg(self.broker.pid, signal.SIGSTOP)
-        wait_until(lambda: process.status() == psutil.STATUS_STOPPED, "stopped")
+        send(processes, signal.SIGSTOP)  # each further shard has a process group of its own
+        wait_until(lambda: all(map(is_frozen, processes)), "stopped")
         return processes
 
     def stop_syncing(self):
         """Choose the state that the next power cut leaves."""
-        self.freeze()
+        processes = self.freeze()
         shutil.copytree(self.directory, self.image, ignore=shutil.ignore_patterns("*.sock"))
-        os.killpg(self.broker.pid, signal.SIGCONT)
+        send(processes, signal.SIGCONT)
 
     def cut_power(self):
         processes = self.freeze()
-        os.killpg(self.broker.pid, signal.SIGKILL)
+        send(processes, signal.SIGKILL)
         self.broker.kill()
         wait_until(lambda: not any(map(is_alive, processes)), "killed")
         shutil.rmtree(self.directory)
@@ -70,11 +69,26 @@ class Host:
         return closing(Consumer({"bootstrap.servers": self.broker.bootstrap, **settings}))
 
 
+def send(processes, number):
+    for process in processes:
+        with suppress(psutil.NoSuchProcess):
+            process.send_signal(number)
+
+
 def is_alive(process):
     try:
         return process.status() != psutil.STATUS_ZOMBIE
     except psutil.NoSuchProcess:
         return False
+
+
+def is_frozen(process):
+    """Return whether no thread can change a file: each stops only when its system call returns."""
+    try:
+        states = {psutil.Process(thread.id).status() for thread in process.threads()}
+    except psutil.NoSuchProcess:
+        return not is_alive(process)
+    return states <= {psutil.STATUS_STOPPED, psutil.STATUS_ZOMBIE}
 
 
 def read_until(consumer, last):
