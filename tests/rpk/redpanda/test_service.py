@@ -95,9 +95,11 @@ def test_install_rejects_invalid_config_or_user(invoke, home, config):
 
 def expose_python_script() -> str:
     """Return shell commands that let other users run this Python even if it is in a private home directory."""
-    python = Path(sys.executable).resolve()
-    closed = [each for each in python.parents if not each.stat().st_mode & 0o001]
-    if not closed:
+    # A version manager's link may be in the home directory, although its target is not.
+    for python in (Path(sys.executable).resolve(), Path(sys.base_prefix)):
+        if closed := [each for each in python.parents if not each.stat().st_mode & 0o001]:
+            break
+    else:
         return ""
     top = closed[-1]
     below = top / python.relative_to(top).parts[0]
