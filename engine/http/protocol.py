@@ -92,9 +92,7 @@ class BoundedProtocol(HttpToolsProtocol):
         if self._is_upgrade_request():
             return
         self._head_arrived()
-        if not any(name == b"host" for name, _ in self.headers):
-            # Hand-written health probes omit it, which uvicorn refuses since 0.59.
-            self.headers.append((b"host", b""))
+        self._keep_one_host()
         # uvicorn's own server would refresh Date once a second (RFC 9110, 6.6.1); rpk doctor uses it to
         # compare clocks.
         self.server_state.default_headers = [(b"date", formatdate(usegmt=True).encode())]
@@ -110,6 +108,13 @@ class BoundedProtocol(HttpToolsProtocol):
     def on_message_complete(self) -> None:
         if not self._is_upgrade_request():
             super().on_message_complete()
+
+    def _keep_one_host(self) -> None:
+        """Keep the first Host header, or add an empty one: uvicorn requires one, and hand-written probes omit it."""
+        hosts = [header for header in self.headers if header[0] == b"host"]
+        if len(hosts) != 1:
+            others = [header for header in self.headers if header[0] != b"host"]
+            self.headers[:] = [hosts[0] if hosts else (b"host", b""), *others]
 
     def _is_upgrade_request(self) -> bool:
         """Return whether the request offers a protocol upgrade, as Java's HttpClient and ``curl --http2`` do."""

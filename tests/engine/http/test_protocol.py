@@ -69,8 +69,9 @@ def test_pipelined_upgrade_offers_all_get_responses():
     assert asyncio.run(response_bodies([GET % UPGRADE_HEADERS * 1500], 1500)) == [b"GET /e=;"] * 1500
 
 
-def test_request_without_a_host_header_is_served():
-    assert asyncio.run(response_bodies([b"GET /e HTTP/1.1\r\n\r\n"], 1)) == [b"GET /e=;"]
+@pytest.mark.parametrize("hosts", [b"", b"Host: x\r\nHost: x\r\n", b"Host: x\r\nHost: y\r\n"])
+def test_request_without_exactly_one_host_header_is_served(hosts):
+    assert asyncio.run(response_bodies([b"GET /e HTTP/1.1\r\n%s\r\n" % hosts], 1)) == [b"GET /e=;"]
 
 
 def test_request_beyond_the_connection_limit_is_a_condition():
