@@ -42,7 +42,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version-file: .python-version
+          python-version: "3.11"
       - run: make dist
       - uses: actions/upload-artifact@v4
         with:
@@ -63,7 +63,7 @@ jobs:
       # Not the tests' toolchains: every action of this job can read a token that writes to the repository.
       - uses: actions/setup-python@v6
         with:
-          python-version-file: .python-version # the version that the executable bundles
+          python-version: "3.11" # the version that the executable bundles
       - uses: actions/download-artifact@v5
         with:
           path: dist/built

@@ -7,8 +7,8 @@ import pytest
 from tests.support.cache import conda_environment
 
 OLDEST, NEWEST = "3.11", "3.15"
-BUNDLED = (Path(__file__).parents[3] / ".python-version").read_text().strip()
-"""The version in a release's executable."""
+DEFAULT = (Path(__file__).parents[3] / ".python-version").read_text().strip()
+"""The version for development, and the newest for which every extra has wheels."""
 BUILDS = ("3.11.0", "3.12.3", "3.13", "3.14", NEWEST)
 """One of each supported version. Those up to 3.11.9 and 3.12.3 were built for glibc 2.12, and later ones for 2.17."""
 
