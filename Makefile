@@ -20,6 +20,8 @@ NOW     = $(shell date +%s.%N | sed 's/\.[^0-9]*$$//')
 
 # Without cached bytecode, every test process would compile its modules again.
 unexport PYTHONDONTWRITEBYTECODE
+# pyenv hides all its Pythons in a clone whose .python-version it lacks, so use the one that applies outside.
+export PYENV_VERSION := $(or $(PYENV_VERSION),$(shell { pyenv version-name >/dev/null || { cd .. && pyenv version-name; }; } 2>/dev/null))
 
 .PHONY: always help up deploy interpreted bytecode compiled dist-tools executable install develop peers check test integration lint $(LINTS) lock man reference wheel dist release publish bench soak soak-summary clean
 

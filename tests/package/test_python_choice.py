@@ -146,6 +146,15 @@ def test_an_unfit_python_does_not_hide_a_later_one(host, defect):
     assert host.versions() == {"3.12"}
 
 
+def test_pyenv_without_the_projects_version_keeps_its_own(host):
+    installed = host.python(host.home / "versions" / "python3", 12)
+    (host.clone / ".python-version").write_text("3.14\n")
+    host.program("pyenv", "#!/bin/sh\n[ ! -e .python-version ] && echo 3.12.1\n")
+    host.program("python3", f'#!/bin/sh\n[ "$PYENV_VERSION" = 3.12.1 ] && exec {installed} "$@"\n')
+    assert host.make("up").returncode == 0
+    assert host.versions() == {"3.12"}
+
+
 def test_conda_forge_is_installed_once_and_announced(host):
     host.python("python3", 9)
     host.serve_conda_forge()
