@@ -420,7 +420,8 @@ def test_cross_origin_requests_require_an_allowed_host(broker, topic):
             with urllib.request.urlopen(request, timeout=WAIT_SECONDS_MAX) as result:
                 return result.status, result.headers
         except urllib.error.HTTPError as error:
-            return error.code, error.headers
+            with error:
+                return error.code, error.headers
 
     status, headers = reply("https://shop.example.com")
     assert (status, headers["access-control-allow-origin"]) == (200, "https://shop.example.com")
