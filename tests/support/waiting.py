@@ -6,6 +6,8 @@ from collections.abc import Callable
 
 WAIT_SECONDS_MAX = 60.0
 """The timeout of a wait; long enough that reaching it indicates a failure rather than a slow machine."""
+TIMER_SLACK_S = 0.005
+"""The margin for a lower bound on a delay. uvloop counts whole milliseconds, so its timers can fire early."""
 
 
 async def until(condition: Callable[[], object], description: str = "") -> None:

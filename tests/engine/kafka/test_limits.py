@@ -6,6 +6,7 @@ import time
 import pytest
 import uvloop
 
+from engine.base.clock import ManualClock
 from engine.kafka.limits import KafkaLimits
 from engine.kafka.throttle import NodeThrottle, make_throttle, node_throttle
 from engine.net.limits import NetLimits
@@ -14,7 +15,7 @@ from engine.wire.error_codes import ErrorCode
 from engine.wire.records import build_batch
 from tests.engine.kafka import data_path
 from tests.support.brokers.bare_engine import BareEngine
-from tests.support.waiting import WAIT_SECONDS_MAX
+from tests.support.waiting import TIMER_SLACK_S, WAIT_SECONDS_MAX
 
 
 class Client(data_path.Client):
@@ -68,6 +69,7 @@ def with_limits(tmp_path):
         async def main():
             engine = await BareEngine(tmp_path / "data", NetLimits()).start()
             engine.services.limits = limits
+            engine.services.clock = ManualClock(int(time.time() * 1000))  # only a test refills the buckets
             node = node_throttle(limits, engine.services.clock.monotonic())
             engine.services.throttle = make_throttle(node)
             reader, writer = await asyncio.open_connection("127.0.0.1", engine.port)
@@ -135,10 +137,12 @@ def test_consumer_over_the_rate_is_throttled_and_muted(with_limits):
         started = time.monotonic()
         response, partition = await client.fetch()
         assert len(partition.records) > 150_000
-        assert 0 < response.throttle_time_ms <= 600
+        assert 500 < response.throttle_time_ms <= 600
+        delay_s = response.throttle_time_ms / 1000
+        engine.services.clock.advance(delay_s)
         response, _ = await client.fetch(1)
         assert response.throttle_time_ms == 0
-        assert time.monotonic() - started >= 0.3
+        assert time.monotonic() - started >= delay_s - TIMER_SLACK_S
 
     with_limits(KafkaLimits(bytes_out_per_second=100_000), scenario)
 

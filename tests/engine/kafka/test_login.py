@@ -25,7 +25,7 @@ from tests.engine.kafka.sasl import (
 )
 from tests.support.active_conditions import active_conditions
 from tests.support.clients.scram_client import Scram, plain
-from tests.support.waiting import until
+from tests.support.waiting import TIMER_SLACK_S, until
 
 ANY_VERSIONS = {"client_software_name": "x", "client_software_version": "1"}
 
@@ -218,7 +218,7 @@ def test_mechanism_mismatch_is_logged(sasl_engine, caplog):
         client = await connect()
         started = asyncio.get_running_loop().time()
         assert (await log_in(client, mechanism="SCRAM-SHA-512")).error_code
-        assert asyncio.get_running_loop().time() - started >= login.FAILURE_DELAY_S_MIN
+        assert asyncio.get_running_loop().time() - started >= login.FAILURE_DELAY_S_MIN - TIMER_SLACK_S
         assert await client.reader.read() == b""
 
     sasl_engine(scenario)

@@ -15,7 +15,7 @@ from engine.net.turns import LoopTime
 from engine.wire.api_keys import ApiKey
 from tests.engine.kafka.data_path import fetch, fetched, produce, records, values
 from tests.support.active_conditions import active_conditions
-from tests.support.waiting import until
+from tests.support.waiting import TIMER_SLACK_S, until
 
 PRODUCE, FETCH, REQUEST, MUTATIONS = (
     "producer_byte_rate",
@@ -182,7 +182,7 @@ def test_producer_over_quota_is_throttled_and_muted(with_engine):
         assert response.throttle_time_ms == 600, "the delay is capped at the maximum"
         assert "--name client-id=test --add producer_byte_rate=" in active_conditions()["quota_exceeded"].fix
         await client.request(ApiKey.LIST_OFFSETS, 7, {"replica_id": -1, "isolation_level": 0, "topics": []})
-        assert time.monotonic() - started >= 0.6
+        assert time.monotonic() - started >= 0.6 - TIMER_SLACK_S
         # The meter is shared by all connections with this client ID. Only data requests are throttled.
         response = await other.request(ApiKey.PRODUCE, 9, produce([(0, records(b"x"))]))
         assert response.throttle_time_ms == 600
@@ -288,7 +288,7 @@ def test_connection_over_the_creation_rate_is_delayed(with_engine):
         client = await connect()
         response = await client.request(ApiKey.PRODUCE, 9, produce([(0, records(b"x"))]))
         assert response.throttle_time_ms == 0, "its requests are not delayed any more"
-        assert time.monotonic() - started >= 0.4
+        assert time.monotonic() - started >= 0.4 - TIMER_SLACK_S
         assert client_quotas.connected("10.0.0.1") == 0
 
     with_engine(scenario)

@@ -26,18 +26,19 @@ async def test_timers_fire_in_order_unless_removed():
     loop = asyncio.get_running_loop()
     wheel, log = TimerWheel(loop), []
     entries = {name: Timed(log, name) for name in ("late", "soon", "gone", "never")}
+    started = loop.time()
     wheel.add(entries["late"], 60)
     wheel.add(entries["soon"], 5)
     wheel.add(entries["gone"], 20)
     wheel.add(entries["never"], 10**12)
     wheel.remove(entries["gone"])
     wheel.remove(entries["gone"])
-    started = loop.time()
+    added = loop.time()
     await until(lambda: len(log) == 2)
     assert loop.time() - started >= 0.06
     assert log == ["soon", "late"]
     assert len(wheel) == 1
-    assert entries["never"].timer_bucket * 8 <= started * 1000 + DELAY_MS_MAX + 512
+    assert entries["never"].timer_bucket * 8 <= added * 1000 + DELAY_MS_MAX + 512
     wheel.remove(entries["never"])
 
 

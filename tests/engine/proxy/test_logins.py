@@ -10,7 +10,7 @@ import pytest
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.http_proxy import CONTROL, JSON, Proxy
 from tests.support.brokers.registry import ask
-from tests.support.waiting import wait_until
+from tests.support.waiting import TIMER_SLACK_S, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -104,7 +104,7 @@ def test_quotas_throttle_proxy_clients(broker):
     slow, admin = Proxy(broker.proxy_url, SLOW), Proxy(broker.proxy_url, ADMIN)
     began = time.monotonic()
     (written,) = slow.produce("limited", {"value": "x" * 1000})
-    assert time.monotonic() - began >= THROTTLE_MS / 1000
+    assert time.monotonic() - began >= THROTTLE_MS / 1000 - TIMER_SLACK_S
     path = f"/topics/limited/partitions/0/records?offset={written['offset']}&timeout=1&max_bytes=10000"
     assert len(slow.ask("GET", path, accept=JSON)[1]) == 1
     assert slow.ask("GET", path, accept=JSON) == (200, [])
