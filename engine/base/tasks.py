@@ -30,6 +30,18 @@ def settle(future: "asyncio.Future[_T]", result: _T) -> None:
         future.set_result(result)
 
 
+async def shielded(work: Awaitable[_T]) -> _T:
+    """Await `work`, which continues if the caller is cancelled.
+
+    Use this instead of `asyncio.shield`, which since Python 3.14 logs a later error of `work` even if
+    another waiter or its owner handles it.
+    """
+    future = asyncio.ensure_future(work)
+    if not future.done():
+        await asyncio.wait([future])
+    return future.result()
+
+
 async def enter_task() -> None:
     """Move a job that `TaskPool.start_inline` started into its task. Returns at once if it already runs in one."""
     if asyncio.current_task() is None:

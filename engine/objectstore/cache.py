@@ -21,6 +21,7 @@ from typing import TypeVar
 
 from engine.base.bounded import BoundedDict
 from engine.base.conditions import RECENT_S, Kind
+from engine.base.tasks import shielded
 from engine.objectstore.errors import StoreError
 from engine.storage.disk import Buffer, Disk
 from engine.storage.open_files import OpenFile
@@ -157,7 +158,7 @@ class ObjectCache:
             return cached
         if self._opening is None:
             self._opening = asyncio.ensure_future(self._find_files())
-        await asyncio.shield(self._opening)
+        await shielded(self._opening)
         stored = self._stored.get(path)
         if stored is not None:
             if stored.length == length:
@@ -170,7 +171,7 @@ class ObjectCache:
                     self.hits += 1
                     return self._keep_open(piece)
             await self._remove([path])
-        return await asyncio.shield(self._start_download(key, path, start, length, download))
+        return await shielded(self._start_download(key, path, start, length, download))
 
     def prefetch(self, key: str, start: int, length: int, download: Download) -> None:
         """Download a range in the background, if nothing else is being downloaded."""

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from engine.base.tasks import BackgroundTask, TaskSet
+from engine.base.tasks import BackgroundTask, TaskSet, shielded
 from engine.config.proxy_config import ProxyConfig
 from engine.proxy import conditions
 from engine.proxy.budget import has_share
@@ -92,7 +92,7 @@ class Consumers:
         """Delete a consumer, which leaves its group. Raises `ProxyError` unless it belongs to the client's user."""
         with self.used(client, group, name) as consumer:
             self._remove(group, name)
-            await asyncio.shield(self._leave(consumer))  # continues if the client disconnects
+            await shielded(self._leave(consumer))  # continues if the client disconnects
 
     def _remove(self, group: str, name: str) -> None:
         fairness_key = self._instances.pop((group, name)).client.fairness_key

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from engine.base.tasks import TaskSet
+from engine.base.tasks import TaskSet, shielded
 from engine.rpc.errors import (
     CallRefused,
     CallTimeout,
@@ -126,7 +126,7 @@ class Relay:
         if route is None or not self._is_current(route, now):
             self._routes = {node: each for node, each in self._routes.items() if self._is_current(each, now)}
             route = self._routes[target] = _Route(self._searches.spawn(self._search(target, candidates)), now)
-        return await asyncio.shield(route.search)
+        return await shielded(route.search)
 
     def _is_current(self, route: _Route, now: float) -> bool:
         if not route.search.done():

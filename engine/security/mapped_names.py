@@ -8,7 +8,7 @@ import logging
 from collections.abc import Sequence
 
 from engine.base.bounded import BoundedDict
-from engine.base.tasks import BackgroundTask, settle
+from engine.base.tasks import BackgroundTask, settle, shielded
 from engine.base.worker import Worker, WorkerFailed
 from engine.config.name_rules import name_rules
 
@@ -50,7 +50,7 @@ class MappedNames:
         if future is None:
             future = self._waiting[name] = asyncio.get_running_loop().create_future()
         self._task.start()
-        return await asyncio.shield(future)
+        return await shielded(future)
 
     async def close(self) -> None:
         """Stop the worker process."""

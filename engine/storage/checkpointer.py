@@ -12,6 +12,7 @@ from concurrent.futures import Executor
 from typing import NamedTuple
 
 from engine.base.pace import Pacer, paced
+from engine.base.tasks import shielded
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, SegmentState, write_checkpoint
 from engine.storage.context import StorageContext
 from engine.storage.damage import Unreadable
@@ -139,7 +140,7 @@ class Checkpointer:
 
     async def run(self) -> None:
         """Wait for a checkpoint that starts after this call. Raises `OSError` or `StorageError`."""
-        error = await asyncio.shield(asyncio.ensure_future(self._run_after(self._started)))
+        error = await shielded(self._run_after(self._started))
         if error is not None:
             raise error
 

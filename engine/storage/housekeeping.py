@@ -17,6 +17,7 @@ from typing import NamedTuple
 from engine.base.agenda import Agenda, ChangeFeed
 from engine.base.clock import expiry_ms
 from engine.base.pace import paced
+from engine.base.tasks import shielded
 from engine.model.topic_config import TopicConfig
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.compactor import Compactor, compaction_due_ms
@@ -133,7 +134,7 @@ class Housekeeper:
                 self._agenda.schedule(log.log_id, EVERY_ROUND)
             raise
         compacting = self.compactor.start(logs if is_current else (), authority.confirm)
-        compacted = sum(await asyncio.shield(asyncio.gather(*compacting))) if wait_for_compaction else 0
+        compacted = sum(await shielded(asyncio.gather(*compacting))) if wait_for_compaction else 0
         await self._scrubber.scrub()
         await self._set_aside.expire(expiry_ms(self._context.clock), authority.confirm)
         return HousekeepingReport(rolled, removed, compacted)

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple
 
+from engine.base.tasks import shielded
 from engine.storage import layout
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.compaction import mark_compacted, remove_outputs
@@ -124,7 +125,7 @@ class Swapper:
         with context.files.renaming(file, final):
             rename = asyncio.ensure_future(in_thread(partial(context.disk.rename, segment.path, final)))
             try:
-                await asyncio.shield(rename)
+                await shielded(rename)
             finally:
                 await asyncio.wait([rename])  # a cancellation does not stop the thread
                 if rename.exception() is None:

@@ -12,6 +12,7 @@ from contextlib import suppress
 from contextvars import Context
 from typing import TYPE_CHECKING
 
+from engine.base.tasks import shielded
 from engine.controller.tables.topics import READ_REPLICA
 from engine.objectstore.bucket_check import KEYS, TIMEOUT_S, check_bucket
 from engine.objectstore.errors import ConditionalWriteUnsupported, ObjectMissing, StoreError
@@ -85,7 +86,7 @@ class StorageHealth:
             self._check_task = asyncio.get_running_loop().create_task(
                 self._check_cluster(), context=Context()
             )
-        results = await asyncio.shield(self._check_task)
+        results = await shielded(self._check_task)
         return results
 
     async def close(self) -> None:

@@ -15,6 +15,7 @@ from typing import Any
 
 from engine.base.helper_cpus import unpin_helper
 from engine.base.launch import module_command
+from engine.base.tasks import shielded
 from engine.transforms.code import Language
 
 IDLE_S = 60.0
@@ -47,7 +48,7 @@ class Child:
 
     async def wait(self) -> int:
         """Wait for the process to exit, and return its exit status or the negated signal number."""
-        return await asyncio.shield(self._ended)
+        return await shielded(self._ended)
 
     def ended(self, status: int) -> None:
         """Record the exit status that the fork server reported."""

@@ -18,7 +18,7 @@ from typing import TypeVar
 
 from engine.base.conditions import Kind
 from engine.base.errors import OperatingError
-from engine.base.tasks import TaskSet
+from engine.base.tasks import TaskSet, shielded
 from engine.controller.local_partitions import ControllerLog
 from engine.controller.runtime import Controller
 from engine.controller.tables.brokers import Broker
@@ -285,7 +285,7 @@ class MetadataCheck:
         else:
             self._copy = self._copy or asyncio.ensure_future(self._read_copy())
             try:
-                states += filter(None, [await asyncio.shield(self._copy)])
+                states += filter(None, [await shielded(self._copy)])
             except (OperatingError, OSError) as error:
                 logger.debug("cannot read the copy of the metadata: %s", error)
         known = (state.brokers.by_id[node] for state in states if node in state.brokers.by_id)

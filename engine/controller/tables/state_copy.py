@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Protocol
 
 from engine.base.os_conditions import os_condition, report_os_error
+from engine.base.tasks import shielded
 from engine.controller.errors import UnknownRecord
 from engine.controller.tables.records import Record, integer, items, string
 from engine.controller.tables.state import CODEC, ClusterState
@@ -72,7 +73,7 @@ class StateCopy:
     async def _run(self) -> None:
         while True:
             await self._changed.wait()
-            size = await asyncio.shield(self._write())
+            size = await shielded(self._write())
             await asyncio.sleep(max(INTERVAL_S, size / BYTES_PER_SECOND_MAX))
 
     async def _write(self) -> int:

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from engine.base.bounded import BoundedDict
+from engine.base.tasks import shielded
 from engine.objectstore.errors import ManifestError
 from engine.objectstore.names import ManifestName, RemotePartition
 from engine.tiered.manifest import PartitionManifest
@@ -32,7 +33,7 @@ class Manifests:
                 raise ManifestError(f"{name} is not a valid manifest name")
             cached = (name, asyncio.ensure_future(self._read(partition.manifest_key(parsed), parsed)))
         self._cache[partition] = cached
-        return await asyncio.shield(cached[1])
+        return await shielded(cached[1])
 
     async def _read(self, key: str, name: ManifestName) -> PartitionManifest:
         data = await self._get(key)

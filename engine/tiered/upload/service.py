@@ -10,6 +10,7 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from engine.base.errors import ChangeRefused
+from engine.base.tasks import shielded
 from engine.controller.decisions.commands import ArchiveChange, ArchivePartitions
 from engine.controller.tables.topics import Archive, PartitionMetadata, TopicMetadata
 from engine.objectstore.errors import StoreError
@@ -237,7 +238,7 @@ class UploadService:
             self._recording = asyncio.ensure_future(self._record_all())
             # Retrieve the exception in case all waiters were cancelled.
             self._recording.add_done_callback(lambda done: done.cancelled() or done.exception())
-        await asyncio.shield(self._recording)
+        await shielded(self._recording)
 
     async def _record_all(self) -> None:
         await asyncio.sleep(BATCH_DELAY_S)

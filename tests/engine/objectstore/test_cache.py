@@ -8,10 +8,12 @@ from pathlib import Path
 import pytest
 
 from engine.base.conditions import TABLE
+from engine.base.tasks import end_tasks
 from engine.objectstore import cache as cache_module
 from engine.objectstore.cache import CacheLimits, ObjectCache, Piece
 from engine.objectstore.errors import StoreError
 from engine.storage.disk import HostDisk
+from tests.support.waiting import until
 
 LARGE_LIMITS = CacheLimits(bytes_max=1 << 30, files_max=1000, free_bytes_min=0)
 
@@ -88,6 +90,21 @@ async def test_concurrent_gets_share_one_download_that_survives_cancellation(tmp
     assert read_piece(await cache.get("a/b", 6000, 10, store.download)) == store.content("a/b", 6000, 10)
     assert len(store.downloads) == 2
     await cache.close()
+
+
+async def test_a_download_that_fails_after_a_cancelled_get_is_not_logged(tmp_path: Path, caplog) -> None:
+    store = Store()
+    store.gate.clear()
+    store.short = True
+    cache = open_cache(tmp_path, store)
+    cancelled, waiting = (asyncio.ensure_future(cache.get("a/b", 0, 10, store.download)) for _ in range(2))
+    await until(lambda: store.downloads)
+    await end_tasks(cancelled)
+    store.gate.set()
+    with pytest.raises(StoreError):
+        await waiting
+    await cache.close()
+    assert not [record for record in caplog.records if record.exc_info]
 
 
 async def test_least_recently_used_pieces_are_evicted_at_the_limits(tmp_path: Path) -> None:
