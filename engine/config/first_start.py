@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType
 
+from engine.base.paths import exists
 from engine.config.cluster_config import CLUSTER_PROPERTIES, canonical, check_change
 from engine.config.errors import ConfigError
 from engine.config.node_config import NodeConfig
@@ -30,7 +31,11 @@ def first_start_properties(node: NodeConfig) -> dict[str, PropertyValue]:
     `ConfigError`.
     """
     properties = _checked(node.legacy_cluster_properties, node.file, "redpanda.")
-    if node.bootstrap_file.exists():
+    try:
+        has_file = exists(node.bootstrap_file)
+    except OSError:
+        has_file = True  # reading it reports the cause
+    if has_file:
         properties |= read_bootstrap(node.bootstrap_file)
     return properties
 

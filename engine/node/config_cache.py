@@ -9,6 +9,7 @@ import logging
 from collections.abc import Mapping
 from pathlib import Path
 
+from engine.base.paths import exists
 from engine.config.errors import ConfigError
 from engine.config.yaml_file import read_yaml_mapping
 from engine.storage.checked_file import replace_file
@@ -36,9 +37,12 @@ def refuse_newer(directory: Path) -> None:
 
 
 def read_cache(directory: Path) -> dict[str, object] | None:
-    """Return the cached overrides, or None if the cache is missing or unreadable."""
+    """Return the cached overrides, or None if the cache is missing or unreadable.
+
+    Raises OSError if the directory cannot be searched.
+    """
     path = directory / NAME
-    if not path.exists():
+    if not exists(path):
         return None
     try:
         values: dict[str, object] = dict(read_yaml_mapping(path))

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from engine.base.paths import exists
 from engine.base.startup import StartFailed
 from engine.controller.local_partitions import CONTROLLER_PARTITION
 from engine.controller.members.formation import MetadataStatus
@@ -38,7 +39,7 @@ def check_lost_metadata(storage: Storage, directory: Path, membership: Membershi
     if log is not None and log.end_offset > log.start_offset:
         return False
     topics = sorted({log.partition.topic for log in storage.logs.values() if log.log_id != CONTROLLER_LOG_ID})
-    if not topics and not (directory / FILE_NAME).exists():
+    if not topics and not exists(directory / FILE_NAME):
         return False
     recover = _command(config_file)
     lost = directory / layout.log_directory(CONTROLLER_PARTITION, CONTROLLER_LOG_ID)

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from engine.base.clock import SystemClock
+from engine.base.paths import is_directory
 from engine.config.cluster_config import ClusterConfig
 from engine.controller.local_partitions import CONTROLLER_PARTITION
 from engine.controller.members import membership
@@ -34,7 +35,7 @@ _BROKER_ENTRIES = (layout.RESERVED - {layout.LOST_AND_FOUND, layout.SHARDS_DIREC
 def shard_directories(directory: Path) -> list[Path]:
     """Return the existing directories of a host's shards, given its data directory."""
     paths = (shard_directory(directory, index) for index in range(required_count(directory)))
-    return [path for path in paths if path.is_dir()]
+    return [path for path in paths if is_directory(path)]
 
 
 @contextmanager

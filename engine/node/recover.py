@@ -21,6 +21,7 @@ from pathlib import Path
 from engine.base.clock import SystemClock
 from engine.base.errors import OperatingError
 from engine.base.exit_codes import ExitCode
+from engine.base.paths import is_directory
 from engine.base.startup import StartFailed
 from engine.config.node_config import NodeConfig
 from engine.controller.errors import ControllerError
@@ -80,7 +81,7 @@ def run_recover(arguments: Arguments) -> ExitCode:
 
 async def _run(disk: Disk, config: NodeConfig, arguments: Arguments) -> dict[str, object]:
     directory, dry_run = config.data_directory, arguments.recover == PLAN
-    if not directory.is_dir():
+    if not is_directory(directory):
         raise StartFailed(f"there is no data directory {directory}")
     if arguments.recover_snapshot:
         return await _snapshot(disk, directory, dry_run=dry_run)

@@ -12,6 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from engine.base.paths import is_directory
 from engine.base.startup import StartFailed
 from engine.controller.errors import ControllerError
 from engine.controller.tables.state_copy import read_copy
@@ -46,7 +47,7 @@ def find_sources(disk: Disk, directories: Sequence[str], topic: str, target: Pat
     """Return the shards with logs of the topic. Raises `StartFailed` if there is none."""
     sources = []
     for directory in dict.fromkeys(Path(each).resolve() for each in directories):
-        if not directory.is_dir():
+        if not is_directory(directory):
             raise StartFailed(f"there is no directory {directory}")
         if directory == target.resolve():
             raise StartFailed(f"{directory} is this broker's own data directory: name a saved one")

@@ -10,7 +10,7 @@ from typer import Argument, Option
 from rpk.config.node_file import NodeFile
 from rpk.config.run import current
 from rpk.out.errors import UsageError
-from rpk.out.output import DONE_FIELDS
+from rpk.out.output import DONE_FIELDS, Output
 from rpk.redpanda.copied_config import warn_if_outdated
 from rpk.system import files, paths
 from rpk.tune.tuners.table import TUNERS
@@ -54,7 +54,7 @@ def command(
     file = NodeFile.load(run.options.config or paths.redpanda_yaml(run.environment))
     changes = apply(file, name)
     if smp is not None:
-        changes += set_shards(file, smp)
+        changes += set_shards(run.out, file, smp)
     if changes and not dry_run:
         # World-readable, because the broker runs as another user.
         files.make_directory(os.path.dirname(os.path.abspath(file.path)))
@@ -78,11 +78,11 @@ def mode_named(text: str) -> str:
     raise UsageError(f"unknown mode {text!r}", hint="use development, production or recovery")
 
 
-def set_shards(file: NodeFile, requested: str) -> list[dict[str, object]]:
+def set_shards(out: Output, file: NodeFile, requested: str) -> list[dict[str, object]]:
     """Set rpk.smp from `auto` or a number, and return the change as {key, old, new}, if any."""
     from rpk.redpanda.shard_count import shard_count
 
-    old, new = file.get("rpk.smp"), shard_count(file, requested)
+    old, new = file.get("rpk.smp"), shard_count(out, file, requested)
     if old == new:
         return []
     file.set("rpk.smp", new)

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from engine.base.paths import exists
 from engine.config.host_limits import available_bytes, cpu_quota
 from engine.node.shards.cpus import permitted_cpus
 from rpk.config.node_check import DATA_DIRECTORY
@@ -24,6 +25,7 @@ from rpk.tune.tuners.table import IRQ_TUNERS
 
 if TYPE_CHECKING:
     from rpk.config.node_file import NodeFile
+    from rpk.out.output import Output
     from rpk.tune.facts.cpu import CpuFacts
     from rpk.tune.parameters import Parameters
 
@@ -69,7 +71,7 @@ def host_resources() -> Resources:
     )
 
 
-def shard_count(file: NodeFile, requested: str) -> int:
+def shard_count(out: Output, file: NodeFile, requested: str) -> int:
     """Return the value of rpk.smp for `--smp requested`. Raises UsageError.
 
     `auto` keeps the count of a host that has one, in the file or in its data directory, because every shard is a
@@ -80,7 +82,7 @@ def shard_count(file: NodeFile, requested: str) -> int:
         configured = as_int(file.get("rpk.smp"))
         if isinstance(configured, int) and configured > 0:
             return configured
-        if stored := stored_shards(Path(directory)):
+        if stored := stored_shards(out, Path(directory)):
             return stored
         section = parse_mapping(file.text(), file.path).get("rpk") or {}
         resources = host_resources()
@@ -96,7 +98,7 @@ def shard_count(file: NodeFile, requested: str) -> int:
         1 <= int(requested) <= SHARDS_MAX
     ):
         raise UsageError(f"invalid --smp {requested!r}", hint=f"use auto or a number from 1 to {SHARDS_MAX}")
-    if int(requested) < (stored := stored_shards(Path(directory))):
+    if int(requested) < (stored := stored_shards(out, Path(directory))):
         raise UsageError(
             f"--smp {requested}: {directory} holds the data of {stored} shards",
             hint=f"use --smp {stored}, or decommission the brokers of the last shards and delete their "
@@ -105,17 +107,26 @@ def shard_count(file: NodeFile, requested: str) -> int:
     return int(requested)
 
 
-def stored_shards(directory: Path) -> int:
-    """Return the number of shards that have joined a cluster from this data directory; 0 for a new one."""
+def stored_shards(out: Output, directory: Path) -> int:
+    """Return the number of shards that have joined a cluster from this data directory; 0 for a new one.
+
+    If this user may not look into the directory, warn and return 0.
+    """
     try:
-        if not (directory / "cluster_members").exists():
+        if not exists(directory / "cluster_members"):
             return 0
         names = [path.parent.name for path in directory.glob("shards/*/cluster_members")]
+    except PermissionError as error:
+        out.warning(
+            f"cannot count the shards in {directory}: {error.strerror}; if it holds data, check the count "
+            "as root before the next start, because each additional shard joins the cluster as a broker"
+        )
+        return 0
     except OSError as error:
         raise OperationFailed(
             f"cannot count the shards in {directory}",
             cause=error.strerror,
-            hint="run this command as root or as the broker's user",
+            hint="check the disk and its mount, then run this command again",
         ) from error
     return 1 + max((int(name) for name in names if name.isdecimal()), default=0)
 

@@ -327,7 +327,9 @@ def applicable_tuning(
         from rpk.redpanda.shard_count import stored_shards
 
         # --smp is capped at the tuned CPUs, which must not omit a shard with data.
-        smp = str(stored_shards(Path(str(file.get("redpanda.data_directory") or DATA_DIRECTORY))) or 1)
+        smp = str(
+            stored_shards(run.out, Path(str(file.get("redpanda.data_directory") or DATA_DIRECTORY))) or 1
+        )
     required = additional.get("--smp") or smp or str(file.get("rpk.smp") or 1)
     return preparation.without_undersized_cpuset(run, tuned, required)
 

@@ -17,6 +17,7 @@ import stat
 import subprocess
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 DIRECTORY = "/opt/rpk"
@@ -76,7 +77,9 @@ def _site_directories() -> list[str]:
 
 def copy(target: Path, site_directories: Sequence[str]) -> None:
     """Create a virtual environment with rpk and its libraries at `target`, unless a complete one exists."""
-    if (target / _COMPLETE).exists():
+    # After any other error, the copy may be complete and in use.
+    with suppress(FileNotFoundError):
+        (target / _COMPLETE).stat()
         return
     os.umask(0o022)
     shutil.rmtree(target, ignore_errors=True)

@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from rpk.system import installation
+from tests.support.fakes.unreadable import make_unreadable
 
 pytestmark = pytest.mark.integration
 
@@ -32,6 +33,16 @@ def test_modes_do_not_depend_on_the_umask(umask, tmp_path, monkeypatch):
     assert {path.name: path.stat().st_mode & 0o7777 for path in files} == {
         "__init__.py": 0o644, "program": 0o755, "pyvenv.cfg": 0o644, ".done": 0o644,
     }  # fmt: skip
+
+
+def test_a_copy_whose_marker_is_unreadable_is_not_deleted(tmp_path, monkeypatch):
+    monkeypatch.setattr(installation, "_SOURCE", tmp_path / "clone")
+    monkeypatch.setattr(os, "umask", lambda _: 0)
+    (tmp_path / "1.0" / "in-use").mkdir(parents=True)
+    make_unreadable(monkeypatch, tmp_path / "1.0" / ".done")
+    with pytest.raises(OSError, match=r"\.done"):
+        installation.copy(tmp_path / "1.0", [])
+    assert (tmp_path / "1.0" / "in-use").exists()
 
 
 def test_a_python_in_the_clone_is_copied_with_its_openssl_files(tmp_path, monkeypatch):

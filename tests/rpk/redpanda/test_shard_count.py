@@ -1,5 +1,7 @@
 """`rpk redpanda mode production --smp`: the number of shards of a production host."""
 
+import errno
+
 import pytest
 
 from rpk.config.node_file import NodeFile
@@ -9,6 +11,7 @@ from rpk.tune.facts.cpu import CpuFacts
 from rpk.tune.irq.topology import build
 from rpk.tune.layout import cpu_layout
 from rpk.tune.session import TuneFlags, read_parameters
+from tests.support.fakes.unreadable import make_unreadable
 
 GIB = 2**30
 
@@ -97,6 +100,19 @@ def test_a_host_with_data_keeps_its_shards(mode, tmp_path, shards):
         (tmp_path / name / "cluster_members").touch()
     assert mode("production", "--smp", str(shards - 1)) == (2, None)
     assert mode("production", "--smp", "auto") == (0, shards)
+
+
+def test_a_private_data_directory_gives_a_warning(mode, invoke, tmp_path, monkeypatch):
+    make_unreadable(monkeypatch, tmp_path / "data/cluster_members", errno.EACCES)
+    result = invoke("redpanda", "mode", "prod", "--smp", "2", "--config", str(tmp_path / "redpanda.yaml"))
+    assert result.status == 0
+    assert f"cannot count the shards in {tmp_path}/data: Permission denied" in result.stderr
+    assert mode("production") == (0, 2)
+
+
+def test_a_disk_error_is_not_taken_for_a_host_without_data(mode, tmp_path, monkeypatch):
+    make_unreadable(monkeypatch, tmp_path / "data/cluster_members")
+    assert mode("production", "--smp", "auto") == (1, None)
 
 
 @pytest.mark.parametrize("words", ["prod --smp all", "prod --smp=-1", "prod --smp 5000", "dev --smp 2"])
