@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 from functools import cached_property
 from itertools import pairwise
@@ -14,6 +15,8 @@ from engine.schemas.json_text import read_record
 from engine.schemas.json_validators import validator
 from engine.schemas.source import Source
 
+DEPTH_MAX = 1000
+"""Maximum nesting depth of a record. The validator recurses without a limit, and a stack overflow ends the process."""
 _TIME_FORMATS = {"date": "date", "date-time": "timestamp"}
 _NONEMPTY_FORMATS = (*_TIME_FORMATS, "time", "duration", "email", "hostname", "ipv4", "ipv6", "uri", "uuid")
 _VALUE_TYPES = {str: "string", int: "integer", float: "number", bool: "boolean", type(None): "null"}
@@ -40,13 +43,13 @@ class JsonRecords:
 
     def encode(self, text: bytes) -> bytes:
         """Validate a record as strict JSON and against the schema, and return it unchanged. Raises ValueError."""
-        self._validate(read_record(text))
+        self._validate(_check_depth(read_record(text), text))
         return text
 
     def decode(self, data: bytes) -> bytes:
         """Validate a record and return it unchanged. Raises ValueError."""
         try:
-            self._validate(json.loads(data))
+            self._validate(_check_depth(json.loads(data), data))
         except RecursionError:
             raise ValueError("it is nested too deeply") from None
         return data
@@ -66,7 +69,7 @@ class JsonRecords:
     def read(self, data: bytes) -> bytes:
         """Validate a record for the broker. Errors may be logged, so they quote the schema and never the record."""
         try:
-            self._schema.validate(json.loads(data))
+            self._schema.validate(_check_depth(json.loads(data), data))
         except RecursionError:
             raise ValueError("it is nested too deeply") from None
         except jsonschema_rs.ValidationError as error:
@@ -86,6 +89,18 @@ class JsonRecords:
         except jsonschema_rs.ValidationError as error:
             path = "/".join(map(str, error.instance_path))
             raise ValueError(f"{path or 'the record'}: {error.message}") from None
+
+
+def _check_depth(value: object, text: bytes) -> object:
+    """Return the value that was parsed from `text`. Raises ValueError if it is deeper than `DEPTH_MAX`."""
+    if len(text) > 2 * DEPTH_MAX:
+        level, depth = [value], 0
+        while level and depth < DEPTH_MAX:
+            # The members of all lists and objects, four times as fast as a loop over them.
+            level, depth = gc.get_referents(*level), depth + 1
+        if any(isinstance(each, list | dict) for each in level):
+            raise ValueError("it is nested too deeply")
+    return value
 
 
 def _alternatives(root: object, schema: object) -> list[dict[str, Any]]:

@@ -126,3 +126,18 @@ def test_validation_in_the_broker_never_quotes_a_record(data, reason):
 def test_protobuf_without_a_required_field_is_refused():
     with pytest.raises(ValueError, match="required"):
         ProtobufRecords(Source('syntax = "proto2"; message A { required int32 a = 1; }')).encode(b"{}")
+
+
+@pytest.mark.parametrize("method", ["encode", "decode", "read"])
+@pytest.mark.parametrize(("opening", "closing"), [(b'{"a":', b"}"), (b"[", b"]")], ids=["objects", "arrays"])
+def test_json_records_have_a_maximum_depth(method, opening, closing):
+    check = getattr(
+        JsonRecords(Source('{"properties": {"a": {"$ref": "#"}}, "items": {"$ref": "#"}}')), method
+    )
+    wide = json.dumps([["[{" * 2000], *[{"a": []}] * 2000]).encode()
+    for accepted in (wide, opening * 500 + wide + closing * 500):
+        assert check(accepted) == accepted
+    for depth in (1001, 30_000):
+        for innermost in (opening + b"1" + closing, b"{}"):
+            with pytest.raises(ValueError, match="nested too deeply"):
+                check(opening * (depth - 1) + innermost + closing * (depth - 1))
