@@ -10,6 +10,7 @@ import kopf
 from lightkube import Client
 
 from rpk.config.run import Run
+from rpk.kubernetes.api_tls import verify_like_kubectl
 from rpk.kubernetes.brokers import Brokers
 from rpk.kubernetes.properties import Properties
 from rpk.kubernetes.resource_status import GROUP, RETRY_S, VERSION, Reconciler, finalizer
@@ -27,6 +28,7 @@ def serve(run: Run, release: str, namespace: str, *, revoke_deleted_users: bool 
     """Run until SIGTERM or SIGINT."""
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(levelname)s %(message)s")
     logging.getLogger(__package__).setLevel(logging.INFO)
+    verify_like_kubectl()
     client = Client(namespace=namespace, field_manager="rpk-operator")
     reconciler = Reconciler(run, client, release, revoke_deleted_users=revoke_deleted_users)
     changed = threading.Event()
