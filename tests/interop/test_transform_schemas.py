@@ -82,6 +82,36 @@ def test_json_becomes_avro_and_then_protobuf(broker, registry, language):
         transforms.call("DELETE", f"/{name}")
 
 
+@pytest.mark.parametrize("language", SCRIPTS)
+def test_well_known_protobuf_types_are_converted_in_the_sandbox(broker, registry, language):
+    fields = {
+        "timestamp": ("Timestamp", "2026-01-01T00:00:00.500Z"),
+        "duration": ("Duration", "1.500s"),
+        "field_mask": ("FieldMask", "a.b,c"),
+        "struct": ("Struct", {"a": ["b", None]}),
+        "wrappers": ("BytesValue", "YQ=="),
+    }
+    imports = "".join(f'import "google/protobuf/{file}.proto"; ' for file in fields)
+    members = "".join(
+        f"google.protobuf.{kind} f{number} = {number}; "
+        for number, (kind, _) in enumerate(fields.values(), 1)
+    )
+    value = {f"f{number}": example for number, (_, example) in enumerate(fields.values(), 1)}
+    transforms = Transforms(broker)
+    topics = plain, proto, back = [f"known-{language}-{each}" for each in ("json", "proto", "back")]
+    transforms.create(*topics)
+    schema = Schema(f'syntax = "proto3"; {imports} message M {{ {members} }}', "PROTOBUF")
+    for topic, each in zip(topics, (SCHEMAS["json"], schema, SCHEMAS["json"]), strict=True):
+        registry.register_schema(f"{topic}-value", each)
+    for source, output, bare in ((plain, proto, f"{plain}-value"), (proto, back, "")):
+        script = SCRIPTS[language].replace("OUTPUT", output).replace("BARE", bare)
+        assert transforms.deploy(output, script, output, topic=source, file_name=f"code.{language}")[0] == 200
+    transforms.produce(plain, [json.dumps(value)])
+    assert json.loads(transforms.messages(back, 1)[0].value()[5:]) == value
+    for name in topics[1:]:
+        transforms.call("DELETE", f"/{name}")
+
+
 def test_an_outage_cannot_be_caught_and_a_slow_registry_is_no_timeout():
     source = b"""from rpk_transform import schemas
 def transform(record):

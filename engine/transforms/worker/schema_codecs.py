@@ -2,6 +2,7 @@
 
 from base64 import b64decode
 from collections.abc import Callable
+from datetime import datetime
 from typing import Any
 
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
@@ -19,7 +20,11 @@ class SchemaCodecs:
     """Implements `rpk_transform.schemas.Codecs`. Both methods raise ValueError."""
 
     def __init__(self, request: Callable[..., dict[str, Any]]) -> None:
+        """Call this before entering the sandbox, in which no module can be imported."""
         self._request = request
+        datetime.strptime(
+            "Z", "%z"
+        )  # Protobuf parses timestamps with it, and the first call imports a module
 
     def decode(self, data: bytes, subject: str) -> bytes:
         if subject:
