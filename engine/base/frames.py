@@ -17,9 +17,12 @@ LENGTHS = struct.Struct("<II")
 
 
 def pack(head: object, *body: Buffer) -> list[Buffer]:
-    """Encode one frame as a list of buffers."""
+    """Encode one frame as a list of buffers.
+
+    None is empty: after a final empty buffer, asyncio's `writelines` spins on some releases from Python 3.12 on.
+    """
     text = json.dumps(head, separators=(",", ":")).encode()
-    return [LENGTHS.pack(len(text) + sum(map(len, body)), len(text)), text, *body]
+    return [LENGTHS.pack(len(text) + sum(map(len, body)), len(text)), text, *filter(len, body)]
 
 
 class Channel:
