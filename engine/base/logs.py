@@ -58,7 +58,13 @@ class LineFormatter(logging.Formatter):
             message = message[:LINE_CHARS_MAX] + "…"
         line = f"{moment}.{int(record.msecs):03d}Z {level} {record.name} - {message}"
         if record.exc_info:
-            trace = self.formatException(record.exc_info)
+            try:
+                trace = self.formatException(record.exc_info)
+            except (
+                OSError,
+                ImportError,
+            ) as error:  # `traceback` imports lazily, which needs a file descriptor
+                trace = f"{record.exc_info[1]!r} (no traceback: {error})"
             line += "".join(f"\n    {part.translate(_ESCAPES)}" for part in trace.split("\n"))
         return line
 

@@ -1,6 +1,8 @@
 """Log line formatting, escaping and rate limiting."""
 
+import errno
 import logging
+import traceback
 
 from engine.base.logs import BURST, DUPLICATE_WINDOW_S, WINDOW_S, LineFormatter, LineHandler, RateLimit
 
@@ -80,3 +82,16 @@ def test_formatting_failure_is_logged():
     handler.handle(record("fine"))
     assert "could not be formatted" in writer.lines[0]
     assert writer.lines[1].endswith("fine")
+
+
+def test_an_error_is_logged_when_its_traceback_cannot_be_formatted(monkeypatch):
+    def import_without_file_descriptors(*_, **__):
+        raise OSError(errno.EMFILE, "Too many open files")
+
+    failure = record("cannot accept", exc_info=(KeyError, KeyError("a\nb"), None))
+    with monkeypatch.context() as patch:
+        patch.setattr(traceback, "print_exception", import_without_file_descriptors)
+        line = LineFormatter().format(failure)
+    assert line.endswith(
+        "cannot accept\n    KeyError('a\\nb') (no traceback: [Errno 24] Too many open files)"
+    )
