@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import json
 import re
+import warnings
 from collections.abc import Mapping, Set
 from decimal import Decimal
 
@@ -147,7 +148,8 @@ def _nested(text: str) -> str | None:
         try:
             json.loads(text)
         except ValueError:
-            value = ast.literal_eval(text)
+            with warnings.catch_warnings(action="ignore"):  # about escapes, as in a Windows path
+                value = ast.literal_eval(text)
             return json.dumps(value, ensure_ascii=False) if isinstance(value, list | dict) else None
     except (ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
         return None

@@ -365,3 +365,8 @@ def test_header_that_looks_like_data_warns_once(data):
 )  # fmt: skip
 def test_header_of_a_wide_table_is_quiet(data):
     assert read(data)[1] is None
+
+
+def test_a_python_list_with_a_backslash_gives_no_warning(recwarn):
+    assert json.loads(typed_row({"paths": r"['C:\data']"}, {"paths": {"array"}})) == {"paths": [r"C:\data"]}
+    assert not recwarn.list
