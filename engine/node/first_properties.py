@@ -10,16 +10,40 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 
 from engine.base.errors import OperatingError
+from engine.config.cluster_config import ClusterConfig
+from engine.config.errors import ConfigError
+from engine.config.first_start import first_start_properties
+from engine.config.node_config import NodeConfig
 from engine.config.property import PropertyValue
 from engine.controller.errors import CommandRefused, ControllerError
 from engine.controller.runtime import Controller
 from engine.controller.tables.records import as_json
+from engine.storage.layout import DEFAULT_NAMESPACE
 
 logger = logging.getLogger(__name__)
 
 RETRY_S = 0.5
 LEADER_WAIT_S = 5.0
 """How long the other bootstrap brokers wait for the controller leader to set the properties."""
+
+
+def read_first_properties(
+    config: NodeConfig, cached: Mapping[str, object] | None, defaults: Mapping[str, PropertyValue]
+) -> dict[str, PropertyValue]:
+    """Return the bootstrap properties. Raises `ConfigError` only if they may still apply.
+
+    They apply until the cluster has properties or topics. After that, a file that an earlier release accepted or
+    skipped must not stop a restart.
+    """
+    try:
+        return {**defaults, **first_start_properties(config)}
+    except ConfigError as error:
+        if not cached and not any(config.data_directory.glob(f"{DEFAULT_NAMESPACE}/*/*")):
+            raise
+        logger.warning("%s; the cluster keeps the properties that it has stored", error)
+        stored = ClusterConfig()
+        stored.replace(cached or {}, 0)
+        return stored.overrides
 
 
 class BootstrapProperties:

@@ -21,8 +21,7 @@ from engine.base.tasks import settle
 from engine.client.client import Client
 from engine.client.directory import ControllerDirectory
 from engine.config.cluster_config import ClusterConfig
-from engine.config.errors import ConfigError
-from engine.config.first_start import DEV_CONTAINER, first_start_properties
+from engine.config.first_start import DEV_CONTAINER
 from engine.config.node_config import NodeConfig
 from engine.config.property import PropertyValue
 from engine.controller.decisions.lockout import (
@@ -56,7 +55,7 @@ from engine.node.cluster import Cluster
 from engine.node.cluster_monitor import ClusterMonitor
 from engine.node.config_cache import read_cache, write_cache
 from engine.node.find_cluster import find_cluster
-from engine.node.first_properties import BootstrapProperties
+from engine.node.first_properties import BootstrapProperties, read_first_properties
 from engine.node.host_clock import host_clock
 from engine.node.host_monitor import HostMonitor
 from engine.node.housekeeping import Housekeeping
@@ -132,7 +131,8 @@ class Shard:
         """Start all components. Raises `OperatingError` or OSError, after which `stop` must still be called."""
         stops = self._stops
         cached = read_cache(self._config.data_directory)
-        bootstrap_values = self._first_start_properties(cached)
+        defaults = DEV_CONTAINER if self._arguments.mode == "dev-container" else {}
+        bootstrap_values = read_first_properties(self._config, cached, defaults)
         first_user = bootstrap_user()
         cluster_config = ClusterConfig()
         cluster_config.replace(bootstrap_values if cached is None else cached, 0)
@@ -294,19 +294,6 @@ class Shard:
         if proxy is not None:
             self._stops.push("HTTP Proxy", partial(proxy.stop, HTTP_STOP_SECONDS_MAX))
         return admin, registry, proxy
-
-    def _first_start_properties(self, cached: Mapping[str, object] | None) -> dict[str, PropertyValue]:
-        defaults = dict(DEV_CONTAINER) if self._arguments.mode == "dev-container" else {}
-        try:
-            return defaults | first_start_properties(self._config)
-        except ConfigError as error:
-            if not cached:
-                raise
-            # These files only seed a new cluster: a value that an earlier release accepted must not stop a restart.
-            logger.warning("%s; the cluster keeps the properties that it has stored", error)
-            stored = ClusterConfig()
-            stored.replace(cached, 0)
-            return stored.overrides
 
     async def _open_data_directory(self, cluster_config: ClusterConfig, tls: BrokerTls) -> LocalParts:
         directory = self._config.data_directory

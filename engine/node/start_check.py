@@ -20,12 +20,12 @@ from engine.base.startup import StartFailed
 from engine.config.address import TlsConfig
 from engine.config.cluster_config import ClusterConfig
 from engine.config.errors import ConfigError
-from engine.config.first_start import first_start_properties
 from engine.config.node_config import NodeConfig
 from engine.controller.members.membership import MembershipFile
 from engine.node import file_owners, running_broker
 from engine.node.arguments import Arguments, cpu_list, parse_arguments
 from engine.node.config_cache import read_cache
+from engine.node.first_properties import read_first_properties
 from engine.node.join_secret import read_join_secret
 from engine.node.listener_sockets import RPC, listener_sockets
 from engine.node.node_file import load_node_file
@@ -113,7 +113,7 @@ def _check_directory(config: NodeConfig) -> None:
 
 def _check_certificates(config: NodeConfig) -> None:
     properties = ClusterConfig()
-    properties.replace(read_cache(config.data_directory) or first_start_properties(config), 0)
+    properties.replace(read_cache(config.data_directory) or read_first_properties(config, None, {}), 0)
     minimum = str(properties.get("tls_min_version"))
     for api, tls in _tls_in_use(config):
         CertificateFiles(api, tls, file=config.file, minimum=minimum)

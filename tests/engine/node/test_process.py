@@ -368,6 +368,23 @@ def test_bootstrap_file_applies_only_to_the_first_start(broker):
     assert "the cluster keeps the properties that it has stored" in broker.log.read_text()
 
 
+def test_an_invalid_bootstrap_file_stops_a_restart_only_while_it_would_apply(broker):
+    file = broker.directory / ".bootstrap.yaml"
+    broker.settings = {key: broker.settings[key] for key in ("data_directory", "kafka_api", "admin")}
+    broker.start()
+    broker.stop()
+    file.write_text("enable_sasl: [\n")
+    assert broker.run().wait(60) == 2
+    file.unlink()
+    broker.start()
+    create(broker, "t")
+    wait_until(lambda: any(broker.directory.glob("data/kafka/t/*")))
+    broker.stop()
+    file.write_text("enable_sasl: [\n")
+    broker.start()
+    assert "the cluster keeps the properties that it has stored" in broker.text()
+
+
 def resident_kib(pid):
     with open(f"/proc/{pid}/status") as file:
         return next(int(line.split()[1]) for line in file if line.startswith("VmRSS"))
