@@ -17,7 +17,7 @@ from engine.controller.tables import state_copy
 from engine.node import pid_file
 from engine.node.memory import plan_memory
 from engine.node.settings import storage_config
-from engine.node.shards.directories import required_count, shard_directory
+from engine.node.shards.directories import require_readable, required_count, shard_directory
 from engine.storage import layout
 from engine.storage.disk import Disk
 from engine.storage.storage import Storage
@@ -33,7 +33,8 @@ _BROKER_ENTRIES = (layout.RESERVED - {layout.LOST_AND_FOUND, layout.SHARDS_DIREC
 
 
 def shard_directories(directory: Path) -> list[Path]:
-    """Return the existing directories of a host's shards, given its data directory."""
+    """Return the existing directories of a host's shards, given its data directory. Raises OSError."""
+    require_readable(directory)
     paths = (shard_directory(directory, index) for index in range(required_count(directory)))
     return [path for path in paths if is_directory(path)]
 

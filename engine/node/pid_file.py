@@ -7,6 +7,7 @@ import fcntl
 import os
 from pathlib import Path
 
+from engine.base.paths import is_directory
 from engine.base.startup import StartFailed
 
 NAME = "pid.lock"
@@ -18,7 +19,8 @@ class PidFile:
     def __init__(self, directory: Path) -> None:
         """Create the directory if needed and acquire the lock. Raises `StartFailed`."""
         try:
-            directory.mkdir(parents=True, exist_ok=True)
+            if not is_directory(directory):  # `mkdir` would report an unreachable one as "File exists"
+                directory.mkdir(parents=True, exist_ok=True)
             self._handle = os.open(directory / NAME, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         except OSError as error:
             raise StartFailed(

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from engine.base.paths import exists
 from engine.config.host_limits import available_bytes, cpu_quota
 from engine.node.shards.cpus import permitted_cpus
+from engine.node.shards.directories import require_readable
 from rpk.config.node_check import DATA_DIRECTORY
 from rpk.config.scalars import as_int
 from rpk.config.yaml_file import parse_mapping
@@ -110,25 +111,26 @@ def shard_count(out: Output, file: NodeFile, requested: str) -> int:
 def stored_shards(out: Output, directory: Path) -> int:
     """Return the number of shards that have joined a cluster from this data directory; 0 for a new one.
 
-    If this user may not look into the directory, warn and return 0.
+    If this user may not look into a directory, warn and count the visible shards.
     """
+    count = 0
     try:
-        if not exists(directory / "cluster_members"):
-            return 0
-        names = [path.parent.name for path in directory.glob("shards/*/cluster_members")]
+        if exists(directory / "cluster_members"):
+            names = [path.parent.name for path in directory.glob("shards/*/cluster_members")]
+            count = 1 + max((int(name) for name in names if name.isdecimal()), default=0)
+            require_readable(directory)
     except PermissionError as error:
         out.warning(
-            f"cannot count the shards in {directory}: {error.strerror}; if it holds data, check the count "
-            "as root before the next start, because each additional shard joins the cluster as a broker"
+            f"cannot count the shards in {directory}: {error.strerror}; if it holds data, check rpk.smp as root "
+            "before the next start: a lower count is refused, and each additional shard joins the cluster as a broker"
         )
-        return 0
     except OSError as error:
         raise OperationFailed(
             f"cannot count the shards in {directory}",
             cause=error.strerror,
             hint="check the disk and its mount, then run this command again",
         ) from error
-    return 1 + max((int(name) for name in names if name.isdecimal()), default=0)
+    return count
 
 
 def automatic_count(resources: Resources, parameters: Parameters) -> int:

@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 
 from engine.base.exit_codes import ExitCode
+from engine.base.paths import is_directory
 from engine.base.startup import StartFailed
 from engine.storage.layout import SHARDS_DIRECTORY
 
@@ -60,8 +61,19 @@ def check_no_shard_omitted(directory: Path, count: int) -> None:
         )
 
 
+def require_readable(directory: Path) -> None:
+    """Raise OSError if a shard in the host's directory cannot be listed, since a count would omit it."""
+    root = directory / SHARDS_DIRECTORY
+    for name in filter(_DIRECTORY.fullmatch, _list(root)):
+        _list(root / name)
+
+
+def _list(directory: Path) -> list[str]:
+    return os.listdir(directory) if is_directory(directory) else []
+
+
 def _names(directory: Path) -> set[str]:
     try:
-        return set(os.listdir(directory))
+        return set(_list(directory))
     except OSError:
-        return set()  # not created yet, or the error is reported when it is opened
+        return set()  # the error is reported when it is opened

@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from engine.base.paths import exists, is_directory
+from engine.base.startup import StartFailed
 from engine.config.cluster_config import PROPERTY_NAMES
 from engine.config.errors import ConfigError
 from engine.config.first_start import first_start_properties
@@ -14,6 +15,7 @@ from engine.controller.tables import state_copy
 from engine.node import config_cache
 from engine.node.lost_metadata import check_lost_metadata
 from engine.node.offline import shard_directories
+from engine.node.pid_file import PidFile
 from engine.node.recover_topic import find_sources
 from engine.storage.disk import HostDisk
 from tests.support.fakes.unreadable import make_unreadable
@@ -53,10 +55,18 @@ def test_an_unreadable_copy_of_the_metadata_allows_no_new_cluster(tmp_path, unre
         check_lost_metadata(SimpleNamespace(logs={}), tmp_path, None, "redpanda.yaml")
 
 
-def test_a_recovery_omits_no_unreadable_shard(tmp_path, unreadable):
-    (tmp_path / "shards/1/kafka").mkdir(parents=True)
-    unreadable(tmp_path / "shards/1")
-    with pytest.raises(OSError, match="shards/1"):
+def test_an_unreachable_data_directory_is_reported_with_its_cause(tmp_path, monkeypatch):
+    make_unreadable(monkeypatch, tmp_path, errno.EACCES)
+    with pytest.raises(StartFailed, match="Permission denied"):
+        PidFile(tmp_path)
+
+
+@pytest.mark.parametrize("name", ["shards", "shards/1", "shards/2"])
+def test_a_recovery_omits_no_unreadable_shard(tmp_path, unreadable, name):
+    for index in (1, 2):
+        (tmp_path / f"shards/{index}/kafka").mkdir(parents=True)
+    unreadable(tmp_path / name)
+    with pytest.raises(OSError, match=name):
         shard_directories(tmp_path)
 
 

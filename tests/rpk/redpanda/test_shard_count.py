@@ -102,8 +102,11 @@ def test_a_host_with_data_keeps_its_shards(mode, tmp_path, shards):
     assert mode("production", "--smp", "auto") == (0, shards)
 
 
-def test_a_private_data_directory_gives_a_warning(mode, invoke, tmp_path, monkeypatch):
-    make_unreadable(monkeypatch, tmp_path / "data/cluster_members", errno.EACCES)
+@pytest.mark.parametrize("name", ["cluster_members", "shards", "shards/1"])
+def test_a_private_data_directory_gives_a_warning(mode, invoke, tmp_path, monkeypatch, name):
+    (tmp_path / "data/shards/1").mkdir(parents=True)
+    (tmp_path / "data/cluster_members").touch()
+    make_unreadable(monkeypatch, tmp_path / "data" / name, errno.EACCES)
     result = invoke("redpanda", "mode", "prod", "--smp", "2", "--config", str(tmp_path / "redpanda.yaml"))
     assert result.status == 0
     assert f"cannot count the shards in {tmp_path}/data: Permission denied" in result.stderr

@@ -6,7 +6,7 @@ import os
 
 
 def make_unreadable(monkeypatch, path, number=errno.EIO):
-    """Fail `os.stat` and `Path.open` of `path` with the error `number`."""
+    """Fail `os.stat`, `os.listdir` and `Path.open` of `path` with the error `number`."""
 
     def failing(call):
         def checked(name, *arguments, **options):
@@ -17,4 +17,5 @@ def make_unreadable(monkeypatch, path, number=errno.EIO):
         return checked
 
     monkeypatch.setattr(os, "stat", failing(os.stat))
+    monkeypatch.setattr(os, "listdir", failing(os.listdir))
     monkeypatch.setattr(io, "open", failing(io.open))
