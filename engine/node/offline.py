@@ -9,7 +9,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from engine.base.clock import SystemClock
-from engine.base.paths import is_directory
 from engine.config.cluster_config import ClusterConfig
 from engine.controller.local_partitions import CONTROLLER_PARTITION
 from engine.controller.members import membership
@@ -17,7 +16,7 @@ from engine.controller.tables import state_copy
 from engine.node import pid_file
 from engine.node.memory import plan_memory
 from engine.node.settings import storage_config
-from engine.node.shards.directories import require_readable, required_count, shard_directory
+from engine.node.shards.directories import required_count, shard_directory
 from engine.storage import layout
 from engine.storage.disk import Disk
 from engine.storage.storage import Storage
@@ -33,10 +32,9 @@ _BROKER_ENTRIES = (layout.RESERVED - {layout.LOST_AND_FOUND, layout.SHARDS_DIREC
 
 
 def shard_directories(directory: Path) -> list[Path]:
-    """Return the existing directories of a host's shards, given its data directory. Raises OSError."""
-    require_readable(directory)
+    """Return the existing directories of a host's shards, given its data directory. See `listing_errors`."""
     paths = (shard_directory(directory, index) for index in range(required_count(directory)))
-    return [path for path in paths if is_directory(path)]
+    return [path for path in paths if os.path.isdir(path)]
 
 
 @contextmanager

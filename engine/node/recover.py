@@ -39,6 +39,7 @@ from engine.node.node_file import load_node_file
 from engine.node.offline import exclusive, open_storage
 from engine.node.recover_snapshot import prepare_snapshot, restored_shards
 from engine.node.recover_topic import find_sources, import_logs, missing_partitions, was_set_aside
+from engine.node.shards.directories import listing_errors
 from engine.node.shards.plan import shard_config
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.raft.durable_records import load
@@ -146,7 +147,9 @@ async def _import_topic(
             lacks_wal = await import_logs(disk, sources, target, first_log_id)
             await _apply(disk, config, replace_reason=f"topic {topic} was imported")
     partitions = {log.partition for source in sources for log in source.logs}
-    return _files_report(shards, partitions, "lost", [topic] if lacks_wal else [], missing)
+    report = _files_report(shards, partitions, "lost", [topic] if lacks_wal else [], missing)
+    errors = (error for each in directories for error in listing_errors(Path(each)))
+    return report | {"unreadable": [f"{error.filename}: {error.strerror}" for error in errors]}
 
 
 async def _prepare_import(disk: Disk, directory: Path, topic: str, copy: ClusterState | None) -> int:

@@ -7,14 +7,19 @@ from pathlib import Path
 from engine.base.startup import StartFailed
 from engine.controller.members.membership import MembershipFile
 from engine.node.offline import exclusive, open_storage, shard_directories
-from engine.node.shards.directories import is_decommissioned
+from engine.node.shards.directories import is_decommissioned, listing_errors
 from engine.partition.manager import CONTROLLER_LOG_ID
 from engine.storage.disk import Disk
 from engine.storage.recovery.scan import scan_directories
 
 
 def restored_shards(disk: Disk, directory: Path) -> list[Path]:
-    """Return the directories of the shards that will start. Raises `StartFailed` if none has a log."""
+    """Return the directories of the shards that will start. Raises `StartFailed` if none has a log.
+
+    Raises OSError for an unreadable shard, which would start unprepared.
+    """
+    if errors := listing_errors(directory):
+        raise errors[0]
     shards = [path for path in shard_directories(directory) if not is_decommissioned(path)]
     if not any(scan_directories(disk, str(path))[0] for path in shards):
         raise StartFailed(f"{directory} holds no logs: restore the whole data directory first")

@@ -131,6 +131,8 @@ def command(
 def show(run: Run, result: dict[str, Any], *last: Text, imports: bool, topics: bool = True) -> None:
     """Print the recovery's warnings, the topic table if `topics` is set, and then the `last` lines."""
     result.pop("controller_log", None)
+    for problem in result.pop("unreadable", ()):
+        run.out.warning(f"{problem}: any logs there are left out; to include them, run this as their owner")
     lost = [
         topic["name"] for topic in result["topics"] if topic["configs"] == "lost" and not topic["internal"]
     ]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from engine.base.paths import exists
 from engine.config.host_limits import available_bytes, cpu_quota
 from engine.node.shards.cpus import permitted_cpus
-from engine.node.shards.directories import require_readable
+from engine.node.shards.directories import listing_errors
 from rpk.config.node_check import DATA_DIRECTORY
 from rpk.config.scalars import as_int
 from rpk.config.yaml_file import parse_mapping
@@ -118,7 +118,8 @@ def stored_shards(out: Output, directory: Path) -> int:
         if exists(directory / "cluster_members"):
             names = [path.parent.name for path in directory.glob("shards/*/cluster_members")]
             count = 1 + max((int(name) for name in names if name.isdecimal()), default=0)
-            require_readable(directory)
+            if errors := listing_errors(directory):
+                raise errors[0]
     except PermissionError as error:
         out.warning(
             f"cannot count the shards in {directory}: {error.strerror}; if it holds data, check rpk.smp as root "

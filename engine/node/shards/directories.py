@@ -61,19 +61,21 @@ def check_no_shard_omitted(directory: Path, count: int) -> None:
         )
 
 
-def require_readable(directory: Path) -> None:
-    """Raise OSError if a shard in the host's directory cannot be listed, since a count would omit it."""
+def listing_errors(directory: Path) -> list[OSError]:
+    """Return the errors that keep shards in the host's directory from being listed, and so from being counted."""
     root = directory / SHARDS_DIRECTORY
-    for name in filter(_DIRECTORY.fullmatch, _list(root)):
-        _list(root / name)
-
-
-def _list(directory: Path) -> list[str]:
-    return os.listdir(directory) if is_directory(directory) else []
+    errors = []
+    for path in (root, *(root / name for name in sorted(_names(root)) if _DIRECTORY.fullmatch(name))):
+        try:
+            if is_directory(path):
+                os.listdir(path)
+        except OSError as error:
+            errors.append(error)
+    return errors
 
 
 def _names(directory: Path) -> set[str]:
     try:
-        return set(_list(directory))
+        return set(os.listdir(directory))
     except OSError:
-        return set()  # the error is reported when it is opened
+        return set()  # not created yet, or the error is reported when it is opened

@@ -14,8 +14,8 @@ from engine.config.node_config import load_node_config
 from engine.controller.tables import state_copy
 from engine.node import config_cache
 from engine.node.lost_metadata import check_lost_metadata
-from engine.node.offline import shard_directories
 from engine.node.pid_file import PidFile
+from engine.node.recover_snapshot import restored_shards
 from engine.node.recover_topic import find_sources
 from engine.storage.disk import HostDisk
 from tests.support.fakes.unreadable import make_unreadable
@@ -62,12 +62,12 @@ def test_an_unreachable_data_directory_is_reported_with_its_cause(tmp_path, monk
 
 
 @pytest.mark.parametrize("name", ["shards", "shards/1", "shards/2"])
-def test_a_recovery_omits_no_unreadable_shard(tmp_path, unreadable, name):
+def test_a_snapshot_recovery_omits_no_unreadable_shard(tmp_path, unreadable, name):
     for index in (1, 2):
         (tmp_path / f"shards/{index}/kafka").mkdir(parents=True)
     unreadable(tmp_path / name)
     with pytest.raises(OSError, match=name):
-        shard_directories(tmp_path)
+        restored_shards(HostDisk(), tmp_path)
 
 
 def test_an_unreadable_saved_directory_is_not_called_missing(tmp_path, unreadable):

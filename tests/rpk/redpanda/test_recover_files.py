@@ -1,9 +1,11 @@
 """`rpk redpanda recover --snapshot` and `--topic` keep the records that only the write-ahead log has."""
 
 import asyncio
+import io
 import json
 import os
 import shutil
+from contextlib import redirect_stdout
 
 import pytest
 from confluent_kafka import Producer
@@ -16,8 +18,10 @@ from engine.node.arguments import parse_arguments
 from engine.node.pid_file import PidFile
 from engine.storage.directory_lock import DirectoryLock
 from engine.storage.disk import HostDisk
+from rpk.redpanda import recover as rpk_recover
 from tests.engine.storage.helpers import append_durably, open_storage, read_values
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.fakes.unreadable import make_unreadable
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.integration
@@ -164,6 +168,21 @@ def test_import_keeps_every_acknowledged_record_and_the_saved_copy(crashed, targ
     assert acknowledged <= served(rpk)
     assert "takes-the-log-id" in rpk("topic", "list").stdout
     assert contents(saved) == before
+
+
+def test_import_warns_about_an_unreadable_shard_and_takes_the_others(tmp_path, target, recover, monkeypatch):
+    def run_in_this_process(_run, path, arguments):
+        with redirect_stdout(io.StringIO()) as report:
+            engine_recover.run_recover(parse_arguments([f"--config={path}", *arguments]))
+        return json.loads(report.getvalue())
+
+    saved = save_shard(tmp_path / "saved", 0, b"a")
+    make_unreadable(monkeypatch, save_shard(saved / "shards/1", 1, b"b"))
+    monkeypatch.setattr(rpk_recover, "run_engine", run_in_this_process)
+    result = recover("--topic=orders", f"--from={saved}", "--format=json")
+    assert f"{saved}/shards/1: Input/output error: any logs there are left out" in result.stderr
+    assert "unreadable" not in json.loads(result.stdout)
+    assert stored(target.data_directory) == ([(0, [b"a"])], set())
 
 
 def test_import_takes_the_newest_replica_from_all_shards_and_hosts(tmp_path, target, recover):
