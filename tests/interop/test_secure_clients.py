@@ -142,7 +142,10 @@ def test_kafka_python_works_across_session_expiry(secure):
             producer.send(topic, value).get(60)
             time.sleep(PAST_EXPIRY_SECONDS if value == b"one" else 0)
         producer.close()
-        consumer = KafkaConsumer(topic, **login, auto_offset_reset="earliest", consumer_timeout_ms=60_000)
+        # If its constructor overlaps a Metadata request, kafka-python 3.0 finds the topic at the next refresh.
+        consumer = KafkaConsumer(
+            topic, **login, auto_offset_reset="earliest", consumer_timeout_ms=60_000, metadata_max_age_ms=5000
+        )
         with closing(consumer):
             return [next(consumer).value.decode() for _ in range(2)]
 
