@@ -29,7 +29,7 @@ CGROUPS = Path("/sys/fs/cgroup")
 
 _ISOLATE = f"""
 mount --make-rprivate /
-for each in /run /var/lib /var/log /opt; do mount -t tmpfs none $each; done
+for each in /run /var/lib /var/log; do mount -t tmpfs none $each; done
 mount --bind /proc/sys /proc/sys
 mount -o remount,bind,ro /proc/sys
 mount -t sysfs -o ro none /sys
@@ -144,6 +144,8 @@ def _start_containerd(plane: ControlPlane, images: Path) -> None:
     (directory / "containerd.toml").write_text(f"""
 version = 2
 root = "{directory}/containerd"
+[plugins."io.containerd.internal.v1.opt"]
+path = "{directory}/opt"
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "{PAUSE}"
 restrict_oom_score_adj = true
