@@ -1,6 +1,7 @@
 """The data directory and the bucket of each earlier release and cluster version are still read completely."""
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -62,6 +63,8 @@ def test_a_new_cluster_is_restored_from_a_recorded_bucket(tmp_path, release):
 def test_every_cluster_version_is_readable_and_writable_after_an_upgrade(tmp_path, version):
     """Needs the git history and a package index."""
     install_matching_typer(check_out(FORMATS[version][0], tmp_path / "checkout"))
+    if version < 19 and not hasattr(os, "RWF_DSYNC"):
+        remove_dsync_flag(tmp_path / "checkout")
     known = {name for number, (_, names) in FORMATS.items() if number <= version for name in names}
     features = [name for name in FEATURES if name in known]
     # Version 14 leaves no trace of a compaction since its last checkpoint: after a kill, that looks like damage.
@@ -82,6 +85,15 @@ def install_matching_typer(checkout):
     pins = [each for each in needed if each.startswith(("typer", "click"))]
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", checkout]
     subprocess.run([*pip, *pins], check=True)
+
+
+def remove_dsync_flag(checkout):
+    """Let a commit that requires os.RWF_DSYNC run on a Python build without it.
+
+    The commit writes the same bytes, and the page cache keeps them when its process is killed.
+    """
+    path = checkout / "engine/storage/disk.py"
+    path.write_text(path.read_text().replace("os.RWF_DSYNC", "0"))
 
 
 def check_upgrade(directory, stored):
