@@ -301,16 +301,23 @@ def test_java_share_consumer_and_kafka_tools_work(bundled_bootstrap, topic, java
     assert group not in {item.group_id for item in listed}
 
 
+@pytest.fixture
+def franz_go_broker(tmp_path):
+    """franz-go's ETL test can release a record five times, the default limit, yet expects every record to be accepted."""
+    with BrokerProcess(tmp_path, cluster={"group_share_delivery_count_limit": 10}) as broker:
+        yield broker
+
+
 @pytest.mark.soak
 @pytest.mark.timeout(900)
-def test_franz_go_passes_its_own_tests(bundled_bootstrap, go_module):
+def test_franz_go_passes_its_own_tests(franz_go_broker, go_module):
     """Run franz-go's own share group tests, which cover member churn and every acknowledge type."""
     run = subprocess.run(
         ["go", "test", "-v", "-count=1", "-run", "TestShareGroup", "github.com/twmb/franz-go/pkg/kgo"],
         cwd=go_module,
         env={
             **os.environ,
-            "KGO_SEEDS": bundled_bootstrap,
+            "KGO_SEEDS": franz_go_broker.bootstrap,
             "KGO_TEST_RF": "1",
             "KGO_TEST_RECORDS": "10000",
         },
