@@ -13,12 +13,17 @@ from typing import Any
 from tests.support.cache import locked
 from tests.support.external.apache_kafka import QUICK_JAVA
 
-VERSION = "3.5.7"
+VERSION = "4.1.4"
+"""Iceberg's runtime is specific to a minor version of Spark."""
 JARS = (
-    "org.apache.iceberg:iceberg-spark-runtime-3.5_2.12:1.10.1",
-    # Hadoop's S3 file system, at the versions that this Spark was built with.
-    "org.apache.hadoop:hadoop-aws:3.3.4",
-    "com.amazonaws:aws-java-sdk-bundle:1.12.262",
+    "org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:1.12.0",
+    # These replace Spark's own Hadoop, which does not start on Java 25.
+    "org.apache.hadoop:hadoop-client-api:3.5.0",
+    "org.apache.hadoop:hadoop-client-runtime:3.5.0",
+    # Hadoop's S3 file system, with the versions that it was built with.
+    "org.apache.hadoop:hadoop-aws:3.5.0",
+    "software.amazon.awssdk:bundle:2.35.4",
+    "software.amazon.s3.analyticsaccelerator:analyticsaccelerator-s3:1.3.1",
 )
 
 
@@ -34,6 +39,8 @@ def installed() -> Path:
                 check=True,
                 timeout=1800,
             )
+            for bundled in (home / "pyspark" / "jars").glob("hadoop-client-*.jar"):
+                bundled.unlink()
             for jar in JARS:
                 copy = [
                     "dependency:copy",
