@@ -21,7 +21,7 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.forked_rpk import forked_rpk_program
 from tests.support.clients.raw_kafka import RawKafka
 from tests.support.data.folder_bucket import FolderBucket
-from tests.support.data.topic_contents import commit, contents, offset_reader
+from tests.support.data.topic_contents import commit, committed_offsets, contents, offset_reader
 from tests.support.directory_scope import shared_in_directory
 from tests.support.external import apache_kafka
 from tests.support.waiting import wait_until
@@ -116,7 +116,10 @@ class Driver:
                 process.kill()
 
     def start_group(self, engine, topic):
-        """Commit the first offsets for a client that cannot look them up."""
+        """Wait for Apache Kafka's coordinator, and commit the first offsets for a client that cannot look them up."""
+        if isinstance(engine, apache_kafka.ApacheKafka):
+            # Kafka loads its coordinators on first use, and Sarama 1.23 exits on COORDINATOR_LOAD_IN_PROGRESS.
+            assert committed_offsets(engine.bootstrap, topic, topic) == {}
         if not self._client.resets_offsets:
             commit(engine.bootstrap, topic, topic, dict.fromkeys(PARTITIONS, 0))
 
