@@ -838,14 +838,21 @@ class Group:
         if trimmed > self.log.bounds.deleted_below:
             self.log.delete_before(trimmed)
 
+    def _trim_limit(self) -> int:
+        """Return the offset below which this follower may remove its records now."""
+        if self.group_id == CONTROLLER_GROUP and self._settled < self._trim_to:
+            # This log is replayed from its start, and only the leader's start offset has a snapshot.
+            return self.log.local_start_offset
+        return min(self._trim_to, self._settled)
+
     def _maybe_start_trim(self) -> None:
         busy = self._trimming is not None or self.store.busy or self.leads or self._closed
-        if not busy and min(self._trim_to, self._settled) > self.log.local_start_offset:
+        if not busy and self._trim_limit() > self.log.local_start_offset:
             self._trimming = self._manager.loop.create_task(self._trim_prefix())
 
     async def _trim_prefix(self) -> None:
         try:
-            offset = min(self._trim_to, self._settled)
+            offset = self._trim_limit()
             if self.core.log.trimmed_offset(self.core.commit) >= offset:
                 await self.log.trim_prefix(offset)
             else:

@@ -49,3 +49,19 @@ async def test_skipped_records_count_as_applied_only_after_their_snapshot(cluste
     await reconnect_after_snapshot(cluster)
     await controller._applier.wait(controller.applied + 1)
     assert list(controller.topics) == ["t"]
+
+
+@schedule(seeds=[0])
+async def test_a_lagging_follower_trims_the_controller_log_only_at_a_snapshot(cluster):
+    """A restart replays the log from its start, which needs a snapshot there."""
+    await cluster.create_topic((0, 1))
+    await cluster.settle()
+    leader, follower = (cluster.world.shards[node].cluster.controller._log for node in (0, 2))
+    assert leader.leading
+    cluster.stall(2)
+    assert await cluster.admin.snapshot_controller()
+    await asyncio.sleep(1)
+    assert 0 < follower.committed < leader.start
+    assert follower.start == 0
+    cluster.resume(2)
+    await cluster.until(lambda: follower.start == leader.start)
