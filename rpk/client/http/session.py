@@ -20,7 +20,7 @@ import requests
 from requests.adapters import HTTPAdapter
 from urllib3 import HTTPConnectionPool
 from urllib3.connection import HTTPConnection, HTTPSConnection
-from urllib3.exceptions import HTTPError
+from urllib3.exceptions import HTTPError, NewConnectionError
 
 from rpk import __version__
 from rpk.client.deadline import Deadline
@@ -225,7 +225,11 @@ class _Connection(HTTPConnection):
 
     def _connect_directly(self, attempt: _Attempt, timeout_s: float) -> None:
         address = attempt.request.target.host_port
-        self.sock = dial(address, timeout_s)
+        try:
+            self.sock = dial(address, timeout_s)
+        except OSError as error:
+            # urllib3 ignores a bare reset as an error of sending, and then reads from no socket.
+            raise NewConnectionError(self, str(error)) from error
         attempt.dialed = True
         if attempt.context is not None:
             self.sock.settimeout(attempt.deadline.remaining_s(attempt.request.wait_s))

@@ -1,5 +1,6 @@
 """The CLI's HTTP: TLS, proxies, redirects, gateways, keep-alive, limits and paged lists."""
 
+import errno
 import gzip
 import json
 import os
@@ -15,6 +16,7 @@ from rpk.client.admin import AdminClient
 from rpk.client.deadline import Deadline
 from rpk.client.http.download import download
 from rpk.client.http.proxies import proxy_for
+from rpk.client.net.dial import dial
 from rpk.client.registry import RegistryClient, segment
 from rpk.config.endpoints import Endpoint
 from rpk.config.resolve import merge
@@ -310,6 +312,21 @@ def test_a_post_fails_over_only_if_it_was_not_forwarded(serve, to_get, to_post, 
     with admin(f"{serve(gateway).address},{up.address}") as client, outcome:
         client.post("/x")
     assert [each.method for each in up.seen].count("POST") == int(fails_over)
+
+
+@both
+@pytest.mark.parametrize("code", [errno.ECONNRESET, errno.EPIPE], ids=errno.errorcode.get)
+def test_failover_after_a_reset_while_connecting(serve, monkeypatch, closed_address, api, code):
+    """connect() reports a reset if the server stops just after the TCP handshake."""
+
+    def reset_or_dial(address, timeout_s):
+        if address == closed_address:
+            raise OSError(code, os.strerror(code))
+        return dial(address, timeout_s)
+
+    monkeypatch.setattr("rpk.client.http.session.dial", reset_or_dial)
+    assert get(api(f"{closed_address},{serve().address}")) == ["a"]
+    assert os.strerror(code) in failure(api(closed_address, seconds=1), TransientError).cause
 
 
 @both
