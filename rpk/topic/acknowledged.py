@@ -136,9 +136,8 @@ class DeliveryReports:
                 if message.error() is None
             ]
         if records:
-            data = self._render(records)
             try:
-                self._write(data)
+                self._write(self._render(records))
             except (BrokenPipeError, RpkError) as error:
                 self.output_error = error
 

@@ -16,7 +16,7 @@ from rpk.topic.consume_output import RecordPrinter
 from rpk.topic.consume_session import Selection
 from rpk.topic.filters import compile_filters
 from rpk.topic.offsets import END, START, OffsetRange, Position, parse_offset_range
-from rpk.topic.record_formats import warn_of_file_name, writer_for
+from rpk.topic.record_formats import refuse_file_name, writer_for
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -48,7 +48,7 @@ def plan(run: Run, flags: ConsumeFlags) -> Plan:
     session_timeout_s = parse_duration(flags.session_timeout, option_name="--session-timeout")
     if not 1 <= session_timeout_s <= SESSION_TIMEOUT_MAX_S:
         raise UsageError(f"--session-timeout must be between 1s and 1h, got {flags.session_timeout}")
-    warn_of_file_name("--format", flags.format, run.out.warning, group=flags.group)
+    refuse_file_name("--format", flags.format)
     offsets = parse_offset_range(flags.offset, int(time.time() * 1000))
     partitions = _partitions(flags.partitions or ())
     printing, needs_batches = _printer(run, flags, offsets)
@@ -89,7 +89,6 @@ def _printer(run: Run, flags: ConsumeFlags, offsets: OffsetRange) -> tuple[Recor
         meta_only=flags.meta_only,
         terminal=is_terminal(run.out.stdout) and not flags.raw and flags.exec_ is None,
         value_errors=bool(flags.translate) or decoder is not None,
-        warn=run.out.warning if flags.exec_ is None else None,
     )
     printer = RecordPrinter(
         render=render,

@@ -17,8 +17,8 @@ from rpk.topic.record_formats import (
     JSON_WORDS,
     partition_keeping_reader,
     reader_for,
+    refuse_file_name,
     reject_unknown_format,
-    warn_of_file_name,
 )
 
 if TYPE_CHECKING:
@@ -170,7 +170,7 @@ def _with_schemas(
 
 def _formatter(run: Run, layout: str) -> Formatter | None:
     reject_unknown_format("--output-format", layout, ())
-    warn_of_file_name("--output-format", layout, run.out.warning)
+    refuse_file_name("--output-format", layout)
     return Formatter(layout, terminal=is_terminal(run.out.stdout)) if layout else None
 
 

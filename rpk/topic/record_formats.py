@@ -34,13 +34,13 @@ def reject_unknown_format(flag: str, text: str, names: tuple[str, ...] = WORDS) 
         raise UsageError(f"{flag}: unknown record format {text!r}", hint=rf"{known} layout such as '%k %v\n'")
 
 
-def warn_of_file_name(flag: str, layout: str, warn: Callable[[str], None], *, group: str = "") -> None:
-    """Warn if an output layout is only a file name, which the same flag takes in other commands."""
+def refuse_file_name(flag: str, layout: str) -> None:
+    """Raise UsageError if an output layout is only a file name, which the same flag takes in other commands."""
     if re.fullmatch(_FILE_NAME, layout):
-        undo = f"; group {group} still commits the records, and rpk group seek rewinds it" if group else ""
-        warn(
-            f"{flag} takes a layout, not a file, so the text {layout!r} is printed in place of each record; "
-            f"to write a file, redirect the output with >{undo}"
+        raise UsageError(
+            f"{flag} takes a layout, not a file",
+            cause=f"the text {layout!r} would be printed in place of each record",
+            hint=r"to write a file, redirect the output with >; to print this text, end it with \n",
         )
 
 
@@ -145,12 +145,8 @@ def writer_for(
     meta_only: bool,
     terminal: bool,
     value_errors: bool,
-    warn: Callable[[str], None] | None = None,
 ) -> tuple[Render, Formatter | None]:
-    """Return the renderer for a consume format, and its `Formatter` if it is a layout. Raises UsageError.
-
-    warn: is told of records that a layout cannot represent, unless the output is for a terminal.
-    """
+    """Return the renderer for a consume format, and its `Formatter` if it is a layout. Raises UsageError."""
     reject_unknown_format("--format", format)
     if format in ("json", "ndjson"):
         from rpk.out.records.envelope import json_formatter
@@ -167,7 +163,5 @@ def writer_for(
         return kcat_formatter(terminal=terminal), None
     from rpk.out.records.formatter import Formatter
 
-    formatter = Formatter(
-        VALUE_LAYOUT if format == "value" else format, terminal=terminal, warn=None if terminal else warn
-    )
+    formatter = Formatter(VALUE_LAYOUT if format == "value" else format, terminal=terminal)
     return formatter.render, formatter

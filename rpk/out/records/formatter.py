@@ -9,14 +9,13 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Iterator
-from functools import partial
 from itertools import count
 from typing import cast
 
+from rpk.out.errors import OperationFailed
 from rpk.out.escape import for_terminal
 from rpk.out.records.attributes import compile_attribute
 from rpk.out.records.errors import LayoutError
-from rpk.out.records.losses import Losses
 from rpk.out.records.numbers import DECIMAL_NAMES, WRITERS, largest, writer
 from rpk.out.records.scanner import Modifier, Token, Verb, scan
 from rpk.out.records.unpack import compile_unpack
@@ -40,8 +39,6 @@ TIME = {"d": "m.timestamp()[1]", "A": "0"}
 WATERMARK = {"[": "m.log_start()", "|": "m.last_stable()", "]": "m.high_watermark()"}
 HEADER_TEXT = {"k": "header_name(h)", "v": "h[1]"}
 HEADER_NUMBER = {"K": "len(header_name(h))", "V": "len(h[1] or b'')", "i": "next_index()"}
-FIELD_NAMES = {"t": "topic name", "k": "key", "v": "value"}
-HEADER_FIELD_NAMES = {"k": "header name", "v": "header value"}
 BATCH_VERBS = frozenset("xya[|]")
 
 
@@ -74,14 +71,48 @@ def _base64_unpadded(field: bytes) -> bytes:
     return base64.b64encode(field).rstrip(b"=")
 
 
+def _unreadable_size(cause: str, size: str) -> OperationFailed:
+    return OperationFailed(
+        "the layout cannot represent a record",
+        cause=cause,
+        hint=f"print the size as %{size}{{big32}}",
+        name="UNREPRESENTABLE_RECORD",
+    )
+
+
+def _whole_size(letter: str, name: str, limit: int) -> Callable[[int], bytes]:
+    """Return a writer of sizes that raises OperationFailed rather than drop their upper bits."""
+    write = writer(name, letter)
+
+    def written(size: int) -> bytes:
+        if size > limit:
+            raise _unreadable_size(
+                f"%{letter} is {size}, but %{letter}{{{name}}} holds at most {limit}", letter
+            )
+        return write(size)
+
+    return written
+
+
+def _after_digits(letter: str, *, ends_record: bool) -> Callable[[bytes], bytes]:
+    """Return a pass-through that raises OperationFailed for a field that would extend its decimal size."""
+
+    def checked(field: bytes) -> bytes:
+        if field[:1].isdigit() or (ends_record and not field):
+            problem = "begins with a digit" if field else "is empty"
+            size = letter.upper()
+            raise _unreadable_size(f"%{letter} {problem}, so the digits of %{size} have no end", size)
+        return field
+
+    return checked
+
+
 class _Compiler:
     """Turns tokens into a bytes template and the argument expressions that fill it."""
 
-    def __init__(
-        self, *, terminal: bool, losses: Losses | None, separator: bytes, header: bool = False
-    ) -> None:
-        self.separator = separator
-        self.terminal, self.losses, self.header = terminal, losses, header
+    def __init__(self, *, terminal: bool, is_delimited: bool, header: bool = False) -> None:
+        """is_delimited: literal text ends each record, so a reader does not depend on its sizes."""
+        self.terminal, self.is_delimited, self.header = terminal, is_delimited, header
         self.names: dict[str, object] = {
             "topic_bytes": _TopicBytes(),
             "epoch": _epoch,
@@ -105,39 +136,12 @@ class _Compiler:
                 template += token.replace(b"%", b"%%")
                 continue
             placeholder, expression = self._header_verb(token) if self.header else self._verb(token)
-            if self.losses is not None and token.letter in TEXT:
-                expression = self._checked(self.losses, expression, token, tokens[:at], tokens[at + 1 :])
+            if not self.is_delimited and at and _is_decimal_size(tokens[at - 1], token):
+                check = _after_digits(token.letter, ends_record=at + 1 == len(tokens))
+                expression = f"{self.name(check)}({expression})"
             template += placeholder
             arguments.append(expression)
         return bytes(template), arguments
-
-    def _field_name(self, letter: str) -> str:
-        return (HEADER_FIELD_NAMES if self.header else FIELD_NAMES)[letter]
-
-    def _checked(
-        self, losses: Losses, expression: str, verb: Verb, before: tuple[Token, ...], after: tuple[Token, ...]
-    ) -> str:
-        """Wrap a text field in checks that a reader still finds the end of the record."""
-        field, size = self._field_name(verb.letter), verb.letter.upper()
-        sizes = [each for each in before if isinstance(each, Verb) and each.letter == size]
-        is_encoded = verb.modifier is not None and bool(verb.modifier.name)
-        if sizes and not self.separator:
-            if before[-1] is sizes[-1] and _is_decimal(sizes[-1]):
-                loss = f"a {field} does not show where the digits of the %{size} before it end"
-                check = self.name(losses.check(loss, lambda data: data[:1].isdigit() or not (data or after)))
-                expression = f"{check}({expression})"
-            if is_encoded:
-                loss = f"%{size} is the size of the {field} before encoding, but produce reads it as the encoded size"
-                return f"{self.name(losses.check(loss, bool))}({expression})"
-        following = after[0] if after and isinstance(after[0], bytes) else b""
-        # Without a separator, the end of the record depends on finding its sizes.
-        precedes_size = any(isinstance(each, Verb) and each.letter in LENGTH for each in after[:-1])
-        delimiter = self.separator or (following if precedes_size else b"")
-        if not delimiter or (sizes and not is_encoded):
-            return expression
-        check = self.name(losses.delimiter_check(field, delimiter, following))
-        # Searching for one byte as an integer is several times cheaper than a call or a substring search.
-        return f"({check}(field) if {delimiter[0]} in (field := {expression}) else field)"
 
     def _verb(self, verb: Verb) -> tuple[bytes, str]:
         letter, modifier = verb.letter, verb.modifier
@@ -164,7 +168,7 @@ class _Compiler:
         raise LayoutError(f"%{letter} is not valid inside %h{{}}; use %k %v %K %V or %i")
 
     def _headers(self, verb: Verb) -> Callable[[Headers | None], bytes]:
-        inner = _Compiler(terminal=self.terminal, losses=self.losses, separator=self.separator, header=True)
+        inner = _Compiler(terminal=self.terminal, is_delimited=self.is_delimited, header=True)
         template, arguments = inner.template(verb.inner)
         source = f"lambda headers: b''.join([{_fill(inner, template, arguments)} for h in headers or ()])"
         return cast("Callable[[Headers | None], bytes]", _evaluate(source, inner.names))
@@ -189,13 +193,9 @@ class _Compiler:
     def _number(self, letter: str, expression: str, modifier: Modifier | None) -> tuple[bytes, str]:
         if modifier is None or modifier.name in DECIMAL_NAMES:
             return b"%d", expression
-        write = self.name(writer(modifier.name, letter))
-        if self.losses is not None and letter in "TKVH" and (limit := largest(modifier.name)):
-            report = self.name(
-                partial(self.losses.report, f"a size does not fit %{letter}{{{modifier.name}}}")
-            )
-            expression = f"(size if (size := {expression}) <= {limit} else {report}() or size)"
-        return b"%b", f"{write}({expression})"
+        limit = largest(modifier.name) if letter in "TKVH" and modifier.name in WRITERS else None
+        write = writer(modifier.name, letter) if limit is None else _whole_size(letter, modifier.name, limit)
+        return b"%b", f"{self.name(write)}({expression})"
 
     def _time(self, letter: str, modifier: Modifier | None) -> tuple[bytes, str]:
         if modifier is not None and modifier.argument is not None and modifier.name in ("strftime", "go"):
@@ -215,17 +215,14 @@ class _Compiler:
         return f"{self.name(written)}({WATERMARK[letter]})"
 
 
-def _separator(tokens: tuple[Token, ...]) -> bytes:
-    """Return the text between two records; empty if the layout does not end with text."""
-    if not tokens or not isinstance(last := tokens[-1], bytes):
-        return b""
-    # In a layout of several lines, a line break ends no record, but the text that opens the next one does.
-    repeats = any(isinstance(each, bytes) and last in each for each in tokens[:-1])
-    return last + tokens[0] if repeats and isinstance(tokens[0], bytes) else last
-
-
-def _is_decimal(verb: Verb) -> bool:
-    return verb.modifier is None or verb.modifier.name in DECIMAL_NAMES
+def _is_decimal_size(token: Token, field: Verb) -> bool:
+    """Return whether `token` prints the size of `field` in digits."""
+    return (
+        isinstance(token, Verb)
+        and field.letter in TEXT
+        and token.letter == field.letter.upper()
+        and (token.modifier is None or token.modifier.name in DECIMAL_NAMES)
+    )
 
 
 def _fill(compiler: _Compiler, template: bytes, arguments: list[str]) -> str:
@@ -246,16 +243,13 @@ class Formatter:
 
     `verbs` holds the verb letters in use. `needs_batches` is set if any needs batch-level data (producer,
     attributes, watermarks), in which case records must be `BatchView`s. A formatter keeps the counter of
-    `%i`, so use one per run. `warn` is told of fields that hide a record's boundary. Raises LayoutError.
+    `%i`, so use one per run. Raises LayoutError. Rendering raises OperationFailed for a batch with a record
+    whose size would read as another number.
     """
 
-    def __init__(
-        self, layout: str, *, terminal: bool = False, warn: Callable[[str], None] | None = None
-    ) -> None:
+    def __init__(self, layout: str, *, terminal: bool = False) -> None:
         tokens = scan(layout)
-        compiler = _Compiler(
-            terminal=terminal, losses=None if warn is None else Losses(warn), separator=_separator(tokens)
-        )
+        compiler = _Compiler(terminal=terminal, is_delimited=bool(tokens) and isinstance(tokens[-1], bytes))
         template, arguments = compiler.template(tokens)
         self.verbs = frozenset(compiler.verbs)
         self.needs_batches = not BATCH_VERBS.isdisjoint(self.verbs)

@@ -72,7 +72,7 @@ def writer(name: str, verb: str) -> NumberWriter:
 
 def largest(name: str) -> int | None:
     """Return the largest number that a modifier writes whole, or None if it has no fixed width."""
-    bits = {"bool": "1", "byte": "8"}.get(name) or name.lstrip(ascii_lowercase)
+    bits = "8" if name == "byte" else name.lstrip(ascii_lowercase)
     return (1 << int(bits)) - 1 if bits else None
 
 

@@ -545,10 +545,12 @@ def test_only_finished_work_is_committed_over_ctrl_c_and_registry_outages(cli, b
 
 
 @pytest.mark.parametrize(
-    ("layout", "warns"),
-    [("out.json", True), ("/tmp/dump", True), ("", False), (".", False), (r"x\n", False), ("%k.json", False)],
+    ("layout", "status"),
+    [("out.json", 2), ("/tmp/dump", 2), ("", 0), (".", 0), (r"out.json\n", 0), ("%k.json", 0)],
 )
-def test_layout_that_is_only_a_file_name_warns(rpk, new_topic, layout, warns):
+def test_layout_that_is_only_a_file_name_is_refused(rpk, new_topic, layout, status):
     topic = new_topic()
-    assert ("not a file" in rpk.produce(topic, b"v\n", "-o", layout)[1]) == warns
-    assert ("not a file" in rpk("consume", topic, "-o", ":end", "-f", layout)[1]) == warns
+    produced = rpk.produce(topic, b"v\n", "-o", layout, status=status)
+    consumed = rpk("consume", topic, "-o", ":end", "-f", layout, status=status)
+    assert ["not a file" in stderr for _, stderr in (produced, consumed)] == [bool(status)] * 2
+    assert len(rpk.items(topic)) == (0 if status else 1)

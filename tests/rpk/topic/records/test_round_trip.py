@@ -1,4 +1,4 @@
-"""Consume, then produce, through every record format: no record is split or joined, or rpk warned or failed."""
+"""Consume, then produce, through every record format: no record is split or joined, or rpk failed."""
 
 import base64
 import csv
@@ -10,6 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from rpk.out import csv_rows
+from rpk.out.errors import OperationFailed
 from rpk.out.records.csv_reader import CsvReader
 from rpk.topic.record_formats import reader_for, writer_for
 from tests.support.seeds import seeds
@@ -17,10 +18,8 @@ from tests.support.seeds import seeds
 EXACT = ["json", "ndjson", "kcat"]
 SIZED = "%K{big32}%k%V{little16}%v%H{byte}%h{%K{hex16}%k%V{big64}%v}"
 ENCODED = r"%k{hex} %v{base64} %H %h{%k{base64}:%v{hex};}\n"
-LAYOUTS = [
-    "value", r"%v\r\n", r"%k %v\n", r"%k\t%v\r\n", "%k||%v||", r"%k\x00%v\x00", r"%k{base64}=%v{hex}\n",
-    r"%K %k %V %v\n", "%V%v", "%V{byte}%v", "%V{hex4}%v", "%V{big32}%v{hex}",
-    r"%v %H %h{%k=%v;}\n", SIZED, ENCODED,
+FRAMED = [
+    r"%k{base64} %v{hex}\n", r"%K %k %V %v\n", "%V%v", "%V{byte}%v", "%V{hex4}%v", SIZED, ENCODED,
 ]  # fmt: skip
 PIECES = [
     b"a", b"7", b" ", b"\n", b"\r", b"\r\n", b"\t", b"\0", b"|", b"=", b";", b",", b'"', b"\\", b"\xff", b"\xc3",
@@ -44,28 +43,25 @@ def random_record(rng, *, nulls=True):
 
 
 def rendered(format, records):
-    said = []
-    render, _ = writer_for(
-        format, pretty=True, meta_only=False, terminal=False, value_errors=False, warn=said.append
-    )
+    render, _ = writer_for(format, pretty=True, meta_only=False, terminal=False, value_errors=False)
     position = {"topic": "t", "partition": 0, "offset": 0, "timestamp": (1, 1)}
     views = [
         SimpleNamespace(**{name: lambda value=value: value for name, value in (record | position).items()})
         for record in records
     ]
-    return render(views), said
+    return render(views)
 
 
 def round_trip(format, records, rng):
-    """Return the fields that the format carries, before and after, and what rpk reported."""
-    data, said = rendered(format, records)
+    """Return the fields that the format carries, before and after, and the reader's error."""
+    data = rendered(format, records)
     reader = reader_for(format, strict=False)
     after = read(reader, data, rng)
     names = sorted(reader.fields & {"key", "value", "headers"})
     before, after = (
         [[{"headers": [], **each}[name] for name in names] for each in side] for side in (records, after)
     )
-    return before, after, [*said, *filter(None, [reader.error])]
+    return before, after, reader.error
 
 
 def read(reader, data, rng):
@@ -75,44 +71,48 @@ def read(reader, data, rng):
 
 
 @pytest.mark.parametrize("seed", seeds(1, soak=20))
-@pytest.mark.parametrize("format", EXACT + LAYOUTS)
-def test_no_boundary_is_lost_silently(format, seed):
+@pytest.mark.parametrize("format", FRAMED)
+def test_a_framed_layout_keeps_its_records_or_refuses_to_print_them(format, seed):
     rng = random.Random(seed)
-    # Small batches, because one warning excuses a whole batch.
+    # Small batches, because a refusal covers the whole batch.
     for _ in range(200):
-        before, after, said = round_trip(format, [random_record(rng) for _ in range(rng.randint(1, 2))], rng)
-        assert len(before) == len(after) or said
+        records = [random_record(rng, nulls=False) for _ in range(rng.randint(1, 2))]
+        try:
+            before, after, error = round_trip(format, records, rng)
+        except OperationFailed:
+            continue
+        assert (after, error) == (before, None)
 
 
 @pytest.mark.parametrize(
-    ("layout", "key", "value", "warnings"),
+    ("layout", "value", "printed"),
     [
-        (r"%k %v\n", None, None, 0),
-        (r"%k %v %o\n", b"a b", b"c d", 0),
-        (r"%o%v\n", None, b"7", 0),
-        (r"%V %v{hex}\n", None, b"\n", 0),
-        (r"%V %v\n", None, b"a\nb", 0),
-        (r"%v\n---\n", None, b"a\nb", 0),
-        (r"Key: %k\nValue: %v\n", b"k", b"a\nb", 0),
-        (r"%k %v\n", b"a\nb", b"c", 1),
-        (r"%v %o\n", None, b"a\nb", 1),
-        ("%v||", None, b"a|", 1),
-        ("%k %V{byte}%v", b"a b", b"c", 1),
-        ("%V%v", None, b"7", 1),
+        ("value", None, b"\n"),
+        ("value", b"a\nb", b"a\nb\n"),
+        (r"%V%v\n", b"7", b"17\n"),
+        ("%V{byte}", b"x" * 255, b"\xff"),
+        ("%V{bool}", b"xx", b"true"),
     ],
 )
-def test_a_layout_warns_only_of_a_lost_boundary(layout, key, value, warnings):
-    assert len(rendered(layout, [{"key": key, "value": value}] * 2)[1]) == warnings
+def test_a_layout_prints_fields_as_they_are(layout, value, printed):
+    assert rendered(layout, [{"value": value}]) == printed
+
+
+@pytest.mark.parametrize(("layout", "value"), [("%V{byte}%v", b"x" * 256), ("%V%v", b"7"), ("%V%v", None)])
+def test_a_size_that_would_read_as_another_number_is_refused(layout, value):
+    with pytest.raises(OperationFailed) as refused:
+        rendered(layout, [{"value": value}])
+    assert "%V{big32}" in refused.value.hint
 
 
 @pytest.mark.parametrize("seed", seeds(1, soak=20))
 @pytest.mark.parametrize("format", [*EXACT, SIZED, ENCODED])
-def test_binary_safe_formats_need_no_warning(format, seed):
+def test_binary_safe_formats_keep_every_record(format, seed):
     rng = random.Random(seed)
-    before, after, said = round_trip(
+    before, after, error = round_trip(
         format, [random_record(rng, nulls=format in EXACT) for _ in range(200)], rng
     )
-    assert (after, said) == (before, [])
+    assert (after, error) == (before, None)
 
 
 @pytest.mark.parametrize("seed", seeds(1, soak=20))
