@@ -1,10 +1,11 @@
-"""Decodes Avro's binary encoding: primitives and blocks, or a whole value as JSON."""
+"""Avro's binary encoding: reads primitives, blocks or a whole value as JSON, and writes varints."""
 
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 _FLOAT, _DOUBLE = struct.Struct("<f"), struct.Struct("<d")
+INT, LONG = 2**31, 2**63
 RECORDS = ("record", "error")
 UNIONS = ("union", "error_union")
 EMPTY_ITEMS_MAX = 1_000
@@ -31,6 +32,16 @@ class Input:
 
 
 Read = Callable[[Input], Any]
+
+
+def varint(number: int) -> bytes:
+    """Encode an int or a long as a zigzag varint."""
+    left, written = (number << 1) ^ (number >> 63), bytearray()
+    while left > 0x7F:
+        written.append(left & 0x7F | 0x80)
+        left >>= 7
+    written.append(left)
+    return bytes(written)
 
 
 def read_long(source: Input) -> int:

@@ -10,19 +10,12 @@ from uuid import UUID
 
 from avro.schema import Schema
 
-from engine.schemas.avro_scalars import DECIMAL_DIGITS_MAX, LOGICAL_TYPE, decimal_type
+from engine.schemas.avro_decimals import LOGICAL_TYPE, decimal_type
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _FRACTION_DIGITS = {"millis": 3, "micros": 6, "nanos": 9}
 _TIMES_OF_DAY = {("int", "time-millis"), ("long", "time-micros")}
 _DAY_S = 86_400
-
-
-class _PlainDecimal(Decimal):
-    """A decimal that is written without an exponent."""
-
-    def __str__(self) -> str:
-        return format(self, "f")
 
 
 def display_number(schema: Schema, number: int) -> int | str:
@@ -66,18 +59,11 @@ def display_bytes(schema: Schema, data: bytes) -> object:
     """Return bytes or a fixed as its logical type, or else as text if it is printable, or else in hex."""
     logical, is_fixed = schema.get_prop(LOGICAL_TYPE), schema.type == "fixed"
     if decimal := decimal_type(schema):
-        return display_decimal(data, decimal.scale)
+        number = decimal.number(data)
+        return f"0x{data.hex()}" if number is None else number
     if is_fixed and logical == "uuid" and len(data) == 16:
         return str(UUID(bytes=data))
     if is_fixed and logical == "duration" and len(data) == 12:
         return dict(zip(("months", "days", "milliseconds"), struct.unpack("<III", data), strict=True))
     text = data.decode(errors="surrogateescape")
     return text if text.isprintable() else f"0x{data.hex()}"
-
-
-def display_decimal(unscaled: bytes, scale: int) -> Decimal | str:
-    """Return a decimal exactly, or its bytes in hex if it is empty or has too many digits."""
-    # A byte holds fewer than 2.5 digits.
-    if not unscaled or max(len(unscaled) * 2.5, abs(scale)) > DECIMAL_DIGITS_MAX:
-        return f"0x{unscaled.hex()}"
-    return _PlainDecimal(f"{int.from_bytes(unscaled, signed=True)}e{-scale}")

@@ -1,18 +1,20 @@
 """Encodes JSON values as Avro binary, including the selection of union branches.
 
 A value may name its branch: ``{"string": "x"}``. A plain value takes the first branch that represents it
-exactly, or else the first that accepts it. A value that matches two records, enums or fixed types equally
-well is rejected.
+exactly, or else a decimal, or else the first that accepts it. Text never takes a branch of bytes in a union that
+has strings. A value that matches two records, enums or fixed types equally well is rejected.
 """
 
 from __future__ import annotations
 
+from decimal import Decimal
 from typing import Any, NamedTuple
 
 from avro.schema import Schema
 
-from engine.schemas.avro_binary import RECORDS, UNIONS
-from engine.schemas.avro_scalars import Encoded, SchemaMismatch, encode_scalar, encode_string, varint
+from engine.schemas.avro_binary import RECORDS, UNIONS, varint
+from engine.schemas.avro_decimals import decimal_type, survives_as_float
+from engine.schemas.avro_scalars import Encoded, SchemaMismatch, encode_scalar, encode_string
 from engine.schemas.avro_times import is_temporal, parse_temporal
 
 REASONS_CHARS_MAX = 1_000
@@ -197,7 +199,7 @@ class Encoder:
             )
         if len(accepting) == 1 or self._is_default:
             return accepting[0]
-        best = [each for each in accepting if each.encoded.exact] or accepting
+        best = _best(branches, accepting, value)
         kind = branches[best[0].number].type
         names = [_name(branches[each.number]) for each in best if branches[each.number].type == kind]
         if len(names) > 1:
@@ -205,6 +207,17 @@ class Encoder:
                 path, value, f'fits {" and ".join(names)}; name its type, as in {{"{names[0]}": …}}'
             )
         return best[0]
+
+
+def _best(branches: list[Schema], accepting: list[_Branch], value: object) -> list[_Branch]:
+    """Return those of the accepting branches that hold the value best."""
+    if any(branches[each.number].type == "string" for each in accepting):
+        accepting = [each for each in accepting if branches[each.number].type not in ("bytes", "fixed")]
+    exact = [each for each in accepting if each.encoded.exact]
+    decimals = [each for each in accepting if decimal_type(branches[each.number])]
+    if decimals and isinstance(value, Decimal) and not survives_as_float(value):
+        return decimals
+    return exact or decimals or accepting
 
 
 def _name(branch: Schema) -> str:

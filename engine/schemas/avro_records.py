@@ -1,32 +1,26 @@
 """Converts records between JSON and Avro binary (Avro specification 1.12).
 
 Encoding a record's JSON either reproduces the value or fails. A union value is plain if that identifies its
-branch, and is otherwise wrapped in the branch's name. Bytes are Latin-1 strings. Logical types use their
-underlying types (a date is a number of days); a decimal may also be a number, and a date, time or timestamp
+branch, and is otherwise wrapped in the branch's name. Bytes are Latin-1 strings, and decimals are exact numbers.
+Other logical types use their underlying types (a date is a number of days); a date, time or timestamp may also be
 ISO 8601 text.
 """
 
 from __future__ import annotations
 
 import json
+from decimal import Decimal
 from functools import cached_property
 from typing import Any
 
 from avro.schema import Schema
 
 from engine.schemas import avro_binary
-from engine.schemas.avro_binary import PRIMITIVES, RECORDS, UNIONS, Input, MalformedAvro, items
-from engine.schemas.avro_display import display_bytes, display_decimal, display_float, display_number
+from engine.schemas.avro_binary import INT, LONG, PRIMITIVES, RECORDS, UNIONS, Input, MalformedAvro, items
+from engine.schemas.avro_decimals import LOGICAL_TYPE, decimal_type, survives_as_float
+from engine.schemas.avro_display import display_bytes, display_float, display_number
 from engine.schemas.avro_encoder import Encoder
-from engine.schemas.avro_scalars import (
-    INT,
-    LOGICAL_TYPE,
-    LONG,
-    SchemaMismatch,
-    binary_as_json,
-    decimal_type,
-    is_big_decimal,
-)
+from engine.schemas.avro_scalars import SchemaMismatch
 from engine.schemas.avro_schemas import load, read
 from engine.schemas.avro_times import is_temporal, time_kind
 from engine.schemas.cell_types import WHOLE, ColumnTypes
@@ -64,6 +58,10 @@ class AvroRecords:
     def decode(self, data: bytes) -> bytes:
         """Decode a record to JSON. Raises ValueError, which names the invalid field."""
         return write_record(self._read(_Decoder(data, Encoder()))).encode()
+
+    def decode_for_scripts(self, data: bytes) -> bytes:
+        """Like `decode`, but a decimal that a double would round is text, which JSON parsers leave intact."""
+        return write_record(self._read(_ScriptDecoder(data, Encoder()))).encode()
 
     def display(self, data: bytes, *, bare: bool = False) -> bytes:
         """Decode a record to JSON for reading, with logical types applied and unions unwrapped. Raises ValueError."""
@@ -134,12 +132,25 @@ class _Decoder(Input):
             return avro_binary.read_symbol(self, schema.symbols, schema.fullname)
         value: Any = avro_binary.take(self, schema.size) if kind == "fixed" else PRIMITIVES[kind](self)
         if kind in ("bytes", "fixed"):
-            return value.decode("latin-1") if self._encoder is None else binary_as_json(schema, value)
+            return self._binary(schema, value)
         if kind == "boolean" and (byte := self.data[self.at - 1]) > 1:
             raise SchemaMismatch.at(path, f"the byte {byte} is not a boolean")
         if kind in ("int", "long") and not -(limit := INT if kind == "int" else LONG) <= value < limit:
             raise SchemaMismatch.at(path, f"the number is out of the range of {kind}")
         return value
+
+    def _binary(self, schema: Schema, data: bytes) -> object:
+        decimal = None if self._encoder is None else decimal_type(schema)
+        number = None if decimal is None else decimal.number(data)
+        return data.decode("latin-1") if number is None else number
+
+
+class _ScriptDecoder(_Decoder):
+    """A decoding cursor for readers that parse fractions as doubles."""
+
+    def _binary(self, schema: Schema, data: bytes) -> object:
+        value = super()._binary(schema, data)
+        return str(value) if isinstance(value, Decimal) and not survives_as_float(value) else value
 
 
 class _DisplayDecoder(_Decoder):
@@ -151,12 +162,9 @@ class _DisplayDecoder(_Decoder):
             return display_number(schema, value)
         if schema.type in ("float", "double"):
             return display_float(schema, value)
-        if schema.type not in ("bytes", "fixed"):
-            return value
-        data = value.encode("latin-1")
-        if schema.get_prop(LOGICAL_TYPE) == "big-decimal" and is_big_decimal(data):
-            parts = Input(data)
-            return display_decimal(avro_binary.read_bytes(parts), avro_binary.read_long(parts))
+        return value
+
+    def _binary(self, schema: Schema, data: bytes) -> object:
         return display_bytes(schema, data)
 
 

@@ -4,29 +4,18 @@ from __future__ import annotations
 
 import json
 import math
-import re
 import struct
 from decimal import Decimal
 from typing import Any, NamedTuple
 
 from avro.schema import Schema
 
+from engine.schemas.avro_binary import INT, LONG, varint
+from engine.schemas.avro_decimals import LOGICAL_TYPE, DecimalType, decimal_type, is_readable, number_in
 from engine.schemas.json_text import write_record
 
-INT, LONG = 2**31, 2**63
-LOGICAL_TYPE = "logicalTypeName"
-"""Replaces ``logicalType`` in loaded schemas, because the `avro` package warns about or rejects invalid ones."""
-DECIMAL_DIGITS_MAX = 4_000
-"""Maximum digits of a decimal given as a number, regardless of its precision."""
 _DAY = {("int", "time-millis"): 86_400_000, ("long", "time-micros"): 86_400_000_000}
 _NOT_FINITE = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
-_NUMERIC_TEXT = re.compile(
-    r" *[-+]?[.,]?[0-9][0-9.,]*(?:e[-+]?[0-9]+)? *"
-    r"|(?=[ -~£¥\xa0]*\Z).*[0-9][.,][0-9].*"
-    r"|#?n/a|null|none|nan|-?inf(?:inity)?",
-    re.IGNORECASE,
-)
-"""Text that data exports use for a decimal: a number, an amount with its unit, or a placeholder."""
 
 
 class SchemaMismatch(ValueError):
@@ -50,16 +39,6 @@ class Encoded(NamedTuple):
     data: bytes
     exact: bool = True
     """Whether decoding reproduces the JSON: nothing was rounded, converted or defaulted."""
-
-
-def varint(number: int) -> bytes:
-    """Encode an int or a long as a zigzag varint."""
-    left, written = (number << 1) ^ (number >> 63), bytearray()
-    while left > 0x7F:
-        written.append(left & 0x7F | 0x80)
-        left >>= 7
-    written.append(left)
-    return bytes(written)
 
 
 def encode_string(value: str, path: str) -> bytes:
@@ -89,24 +68,13 @@ def encode_scalar(schema: Schema, value: object, path: str, *, is_default: bool)
             return Encoded(varint(value))
     elif kind in ("float", "double") and (is_number or (isinstance(value, str) and value in _NOT_FINITE)):
         return _floating(kind, value, path, is_default=is_default)
-    elif kind in ("bytes", "fixed") and (isinstance(value, str) or (is_number and decimal_type(schema))):
-        if isinstance(value, str):
-            data = _binary(schema, value, path, is_default=is_default)
-        else:
-            data = _decimal_bytes(schema, value, path)
-        return Encoded(varint(len(data)) + data if kind == "bytes" else data, isinstance(value, str))
+    elif (is_number or isinstance(value, str)) and (decimal := decimal_type(schema)):
+        if is_default and isinstance(value, str):
+            return Encoded(_framed(schema, _binary(schema, value, path)))
+        return _decimal(schema, decimal, value, path)
+    elif kind in ("bytes", "fixed") and isinstance(value, str):
+        return Encoded(_framed(schema, _binary(schema, value, path)))
     raise SchemaMismatch.of(path, value, f"is not a valid {kind}")
-
-
-def binary_as_json(schema: Schema, data: bytes) -> str | int | Decimal:
-    """Convert bytes to a Latin-1 string, or to a number if a decimal's bytes would look like numeric text."""
-    text = data.decode("latin-1")
-    decimal = decimal_type(schema)
-    if decimal is None or not _NUMERIC_TEXT.fullmatch(text):
-        return text
-    unscaled = int.from_bytes(data, "big", signed=True)
-    # Return an int for scale 0, because the encoder selects a union's branch by the JSON type.
-    return Decimal(f"{unscaled}e-{decimal.scale}") if decimal.scale else unscaled
 
 
 def _floating(kind: str, value: Any, path: str, *, is_default: bool) -> Encoded:  # noqa: ANN401 - a number or its name
@@ -129,32 +97,11 @@ def _floating(kind: str, value: Any, path: str, *, is_default: bool) -> Encoded:
     return Encoded(data, isinstance(value, float | Decimal) and (stored == number or math.isnan(number)))
 
 
-class _DecimalType(NamedTuple):
-    precision: int
-    scale: int
-
-    def __str__(self) -> str:
-        return f"decimal({self.precision},{self.scale})"
+def _framed(schema: Schema, data: bytes) -> bytes:
+    return varint(len(data)) + data if schema.type == "bytes" else data
 
 
-def decimal_type(schema: Schema) -> _DecimalType | None:
-    """Return the schema's decimal type, or None. The specification treats an invalid decimal as plain bytes."""
-    if schema.get_prop(LOGICAL_TYPE) != "decimal":
-        return None
-    precision, scale = schema.get_prop("precision"), schema.get_prop("scale") or 0
-    valid = (
-        isinstance(precision, int) and isinstance(scale, int) and 0 <= scale <= precision and precision > 0
-    )
-    return _DecimalType(precision, scale) if valid else None
-
-
-def _binary(schema: Schema, text: str, path: str, *, is_default: bool) -> bytes:
-    decimal = None if is_default else decimal_type(schema)
-    if decimal is not None and _NUMERIC_TEXT.fullmatch(text):
-        reason = (
-            f"is text, which would be taken for the bytes of a {decimal}; write a JSON number, without quotes"
-        )
-        raise SchemaMismatch.of(path, text, reason)
+def _binary(schema: Schema, text: str, path: str) -> bytes:
     try:
         data = text.encode("latin-1")
     except UnicodeEncodeError:
@@ -163,42 +110,25 @@ def _binary(schema: Schema, text: str, path: str, *, is_default: bool) -> bytes:
         ) from None
     if schema.type == "fixed" and len(data) != schema.size:
         raise SchemaMismatch.of(path, text, f"is not a fixed of {schema.size} bytes")
-    if decimal is not None:
-        unscaled = Decimal(int.from_bytes(data, "big", signed=True))
-        if not data or unscaled.adjusted() >= decimal.precision:
-            raise SchemaMismatch.of(
-                path, text, f"is not the bytes of a {decimal}; write a JSON number, without quotes"
-            )
-    elif schema.get_prop(LOGICAL_TYPE) == "big-decimal" and not is_default and not is_big_decimal(data):
-        raise SchemaMismatch.of(
-            path, text, "is not the bytes of a big-decimal: its unscaled value, then its scale"
-        )
     return data
 
 
-def is_big_decimal(data: bytes) -> bool:
-    """Return whether the data is Avro bytes followed by an int."""
-    size_end = next((at + 1 for at, byte in enumerate(data[:5]) if byte < 0x80), 0)
-    size = sum((byte & 0x7F) << 7 * at for at, byte in enumerate(data[:size_end])) >> 1
-    scale = data[size_end + size :]
-    return size > 0 and 0 < len(scale) <= 5 and scale[-1] < 0x80 and all(byte >= 0x80 for byte in scale[:-1])
-
-
-def _decimal_bytes(schema: Schema, value: Any, path: str) -> bytes:  # noqa: ANN401 - a number
-    """Return the unscaled value in two's complement. Avoids `Decimal` arithmetic, which rounds to 28 digits."""
-    decimal = decimal_type(schema)
-    number = Decimal(repr(value) if isinstance(value, float) else value)
-    sign, digits, exponent = number.as_tuple()
-    if decimal is None or not isinstance(exponent, int):
-        raise SchemaMismatch.of(path, value, f"is not a {decimal}")
-    significant = "".join(map(str, digits)).rstrip("0")
-    zeros = len(digits) - len(significant) + exponent + decimal.scale if significant else 0
-    if zeros < 0:
-        raise SchemaMismatch.of(path, value, f"has more decimal places than a {decimal}")
-    if len(significant) + zeros > min(decimal.precision, DECIMAL_DIGITS_MAX):
-        raise SchemaMismatch.of(path, value, f"has more digits than a {decimal}")
-    unscaled: int = int(significant or 0) * 10**zeros * (-1 if sign else 1)
-    size = max(unscaled, ~unscaled).bit_length() // 8 + 1
-    if schema.type == "fixed" and size > schema.size:
-        raise SchemaMismatch.of(path, value, f"does not fit a fixed of {schema.size} bytes")
-    return unscaled.to_bytes(schema.size if schema.type == "fixed" else size, "big", signed=True)
+def _decimal(schema: Schema, decimal: DecimalType, value: Any, path: str) -> Encoded:  # noqa: ANN401 - a number or text
+    """Encode a number, text that is one, or a byte string as in Avro's JSON encoding."""
+    number = number_in(value) if isinstance(value, str) else Decimal(str(value))
+    if number is not None:
+        try:
+            return Encoded(_framed(schema, decimal.data(number)), exact=False)
+        except ValueError as error:
+            raise SchemaMismatch.of(path, value, str(error)) from None
+    reason = f"is not a {decimal}; write a number, such as 12 or 12.5, without a unit or thousands separators"
+    try:
+        data = _binary(schema, value, path)
+    except SchemaMismatch:
+        data = b""
+    if not decimal.holds(data):
+        raise SchemaMismatch.of(path, value, reason)
+    if is_readable(value):
+        meant = f"if the characters stand for its bytes, write {decimal.number(data)}"
+        raise SchemaMismatch.of(path, value, f"{reason}; {meant}")
+    return Encoded(_framed(schema, data))

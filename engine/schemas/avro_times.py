@@ -6,7 +6,8 @@ from datetime import UTC, datetime, timedelta
 
 from avro.schema import Schema
 
-from engine.schemas.avro_scalars import LOGICAL_TYPE, SchemaMismatch
+from engine.schemas.avro_decimals import LOGICAL_TYPE
+from engine.schemas.avro_scalars import SchemaMismatch
 from engine.schemas.time_text import EXAMPLES, parse_time
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)

@@ -188,14 +188,16 @@ def test_avro_encoding_matches_confluent(registry, case):
     for value in values:
         theirs = serializer(value, CONTEXT)
         prefix, data = theirs[:PREFIX_BYTES], theirs[PREFIX_BYTES:]
-        assert ours.encode(ours.decode(data)) == data
+        restored = ours.encode(ours.decode(data))
+        assert restored == data or "decimal" in json.dumps(schema)
         written = ours.encode(as_json(schema, value).encode())
         if not data:  # Confluent's deserializer rejects an empty payload
             assert written == data
             continue
         # Compare values, not bytes: fastavro pads some negative decimals with a leading byte. repr makes NaN
         # comparable.
-        assert repr(deserializer(prefix + written, CONTEXT)) == repr(deserializer(theirs, CONTEXT))
+        for each in (written, restored):
+            assert repr(deserializer(prefix + each, CONTEXT)) == repr(deserializer(theirs, CONTEXT))
 
 
 # ---- Protobuf

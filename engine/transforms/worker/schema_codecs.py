@@ -39,12 +39,10 @@ class SchemaCodecs:
                 "the data does not start with a schema id; name its subject: decode(data, SUBJECT)"
             )
         codec = _codec(schema, "")
-        # Unlike `decode`, `display` includes the Protobuf fields that have their default values.
-        return (
-            codec.display(data, bare=bool(subject))
-            if isinstance(codec, ProtobufRecords)
-            else codec.decode(data)
-        )
+        if isinstance(codec, ProtobufRecords):
+            # Unlike `decode`, `display` includes the fields that have their default values.
+            return codec.display(data, bare=bool(subject))
+        return codec.decode_for_scripts(data) if isinstance(codec, AvroRecords) else codec.decode(data)
 
     def encode(self, subject: str, text: bytes, message: str) -> bytes:
         schema = self._request(subject=subject, for_codec=True)

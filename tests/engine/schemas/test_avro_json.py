@@ -1,12 +1,17 @@
 """Converting Avro to JSON and back either reproduces the record or fails."""
 
+import io
 import json
+import random
 import struct
+from decimal import Decimal
 
+import fastavro
 import pytest
 
 from engine.schemas.avro_records import AvroRecords
 from engine.schemas.source import Source
+from tests.support.seeds import seeds
 
 
 def records(schema):
@@ -26,6 +31,7 @@ NOTED = [record("Noted", {"name": "note", "type": "string", "default": ""}), rec
 STRINGS = {"type": "map", "values": "string"}
 PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
 WIDE = {"type": "fixed", "name": "W", "size": 16, "logicalType": "decimal", "precision": 38, "scale": 10}
+BIG = {"type": "bytes", "logicalType": "big-decimal"}
 TIMESTAMP = {"type": "long", "logicalType": "timestamp-millis"}
 PLAIN = [
     (["null", "string"], b"\x02\x02x", '"x"'),
@@ -41,7 +47,14 @@ PLAIN = [
     ("double", struct.pack("<d", float("-inf")), "-Infinity"),
     ("double", struct.pack("<d", -0.0), "-0.0"),
     ("bytes", b"\x0412", '"12"'),
-    (PRICE, b"\x04\x04\xd2", '"\\u0004Ò"'),
+    (PRICE, b"\x04\x07\xcf", "19.99"),
+    (PRICE, b"\x0412", "125.94"),
+    (WIDE, bytes(15) + b"\x01", "0.0000000001"),
+    (BIG, b"\x06\x02\x32\x04", "0.50"),
+    (BIG, b"\x06\x02\x05\x05", "5E+3"),
+    (["bytes", "string"], b"\x02\x0e" + "Zürich".encode(), '"Zürich"'),
+    ([{"type": "fixed", "name": "F", "size": 1}, "string"], b"\x02\x02x", '"x"'),
+    (["double", WIDE], b"\x02" + (10**27 + 1).to_bytes(16), "100000000000000000.0000000001"),
     ({"type": "array", "items": "null"}, b"\x06\x00", "[null,null,null]"),
 ]
 EXPLICIT = [
@@ -53,7 +66,7 @@ EXPLICIT = [
     (["int", TIMESTAMP], b"\x02\x0a", '{"long":5}'),
     (["float", "double"], b"\x02" + struct.pack("<d", 0.5), '{"double":0.5}'),
     (["string", STRINGS], b"\x02\x02\x0cstring\x02x\x00", '{"map":{"string":"x"}}'),
-    (PRICE, b"\x0412", "125.94"),
+    (["bytes", "string"], b"\x00\x02x", '{"bytes":"x"}'),
     ([{**PRICE, "scale": 0}, "int"], b"\x00\x020", '{"bytes":48}'),
     ([PRICE, "double"], b"\x00\x020", '{"bytes":0.48}'),
 ]
@@ -69,12 +82,17 @@ def test_union_values_are_unwrapped_when_unambiguous(schema, data, text):
     ("schema", "text", "data"),
     [
         (PRICE, "12.34", b"\x04\x04\xd2"),
+        (PRICE, '"12.34"', b"\x04\x04\xd2"),
+        (PRICE, '"-1"', b"\x02\x9c"),
+        (PRICE, '"\\u0004Ò"', b"\x04\x04\xd2"),
+        (BIG, '"0.5"', b"\x06\x02\x05\x02"),
         (PRICE, "12.3400", b"\x04\x04\xd2"),
         (PRICE, "-1.28", b"\x02\x80"),
         (PRICE, "0", b"\x02\x00"),
         (PRICE, "1e2", b"\x04\x27\x10"),
         (WIDE, "9" * 28 + "." + "9" * 10, (10**38 - 1).to_bytes(16)),
         (WIDE, "-0.0000000001", b"\xff" * 16),
+        (["float", "double"], "0.10000000000000001", b"\x02" + struct.pack("<d", 0.1)),
         ("float", "0.1", struct.pack("<f", 0.1)),
         ("double", "123456789012345680", struct.pack("<d", 1.2345678901234568e17)),
         ("double", '"Infinity"', struct.pack("<d", float("inf"))),
@@ -93,18 +111,32 @@ def test_alternative_json_forms_are_accepted(schema, text, data):
         (EVENTS, '{"id":1}', "fits Paid and x.Refunded"),
         (EVENTS, '{"Paid":{"id":"x"}}', 'id: "x" is not a valid int'),
         ([enum("E"), enum("F")], '"A"', "fits E and F"),
-        (PRICE, '"12.34"', "without quotes"),
-        (PRICE, '"12"', "without quotes"),
-        (PRICE, '"n/a"', "without quotes"),
-        (PRICE, '"$1.5"', "is text"),
-        (PRICE, '"1,5"', "without quotes"),
-        (PRICE, '"twelve"', "is not the bytes of a decimal"),
-        (PRICE, '""', "is not the bytes of a decimal"),
+        *[
+            (schema, json.dumps(text), "write a number")
+            for schema in (PRICE, {**PRICE, "precision": 38}, WIDE, BIG)
+            for text in (
+                "",
+                "-",
+                "$5",
+                "5 kr",
+                "5\xa0kr",
+                "5 €",
+                "n/a",
+                "1,5",
+                "1_0",
+                "NaN",
+                "twelve",
+                "1.5\r",
+            )
+        ],
+        (PRICE, '"$5"', "its bytes, write 92.69"),
+        (PRICE, '"12.345"', "more decimal places"),
         (PRICE, "12.345", "more decimal places"),
         (PRICE, "10000000", "more digits"),
         (PRICE, "1e999999999", "more digits"),
         (PRICE, "NaN", "is not a decimal"),
-        ({"type": "bytes", "logicalType": "big-decimal"}, '"12.34"', "big-decimal"),
+        (BIG, '"\\u0002\\u0005"', "big-decimal"),
+        (BIG, "1e-9999999999", "more digits"),
         ({"type": "int", "logicalType": "time-millis"}, "86400000", "not a time of day"),
         (TIMESTAMP, "1.5", "is not a valid long"),
         ("float", "1e39", "out of the range"),
@@ -141,3 +173,31 @@ def test_deeply_nested_unions_are_not_tried_in_every_combination():
     nested = records(node("A", ["null", "A", node("B", ["null", "A", "B"], "string")], "int"))
     text = '{"next":' * 60 + "null" + ',"v":1}' * 60
     assert nested.decode(nested.encode(text.encode())).decode() == text
+
+
+@pytest.mark.parametrize("seed", seeds(1, soak=20))
+@pytest.mark.parametrize("schema", [PRICE, WIDE, {**PRICE, "scale": 0}, {**PRICE, "precision": 30}])
+def test_decimals_are_the_numbers_that_fastavro_reads_and_writes(schema, seed):
+    rng, codec = random.Random(seed), records(schema)
+    for _ in range(300):
+        limit = 10 ** rng.randint(1, schema["precision"])
+        number = Decimal(f"{rng.randrange(1 - limit, limit)}e-{schema['scale']}")
+        theirs = io.BytesIO()
+        fastavro.schemaless_writer(theirs, schema, number)
+        printed, for_scripts = codec.decode(theirs.getvalue()), codec.decode_for_scripts(theirs.getvalue())
+        assert printed.decode() == f"{number:f}"
+        for text in (printed, b'"%b"' % printed, json.dumps(json.loads(for_scripts)).encode()):
+            assert fastavro.schemaless_reader(io.BytesIO(codec.encode(text)), schema) == number
+
+
+def test_a_byte_string_in_a_decimal_is_its_bytes_a_spelled_number_or_refused():
+    codec = records(PRICE)
+    for unscaled in range(-(2**15), 2**15, 7):
+        data = unscaled.to_bytes(2, signed=True)
+        text = data.decode("latin-1")
+        try:
+            stored = Decimal(codec.decode(codec.encode(json.dumps(text).encode())).decode())
+        except ValueError:
+            assert text.replace("\xa0", " ").isprintable()
+        else:
+            assert stored == (Decimal(text) if text.isprintable() else Decimal(unscaled) / 100)

@@ -87,7 +87,7 @@ def test_text_is_the_encodable_form(console, mixed):
         for at in range(5)
     ]
     assert [(each["text"], each["lossless"]) for each in values] == [
-        ('{"price":"\\u0007Ð"}', True),
+        ('{"price":20.00}', True),
         ('{"name": "é"}', True),
         ("{}", False),
         (None, False),
