@@ -114,13 +114,7 @@ def _reader(run: Run, flags: ProduceFlags, topics: TopicCheck) -> Reader:
             raise UsageError(f"{flag} requires -f csv or -f tsv")
     if flags.keep_partitions:
         return _keeping_partitions(flags, topics)
-    return reader_for(
-        flags.format,
-        strict=flags.strict,
-        warn=out.warning,
-        lines=not out.compatible,
-        keeps_cr=not flags.schema_id,
-    )
+    return reader_for(flags.format, strict=flags.strict, lines=not out.compatible)
 
 
 def _keeping_partitions(flags: ProduceFlags, topics: TopicCheck) -> Reader:

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import re
-from codecs import BOM_UTF8
 from typing import TYPE_CHECKING
 
-from rpk.out.byte_order_mark import marked_encoding
 from rpk.out.errors import UsageError
 
 if TYPE_CHECKING:
@@ -19,8 +17,6 @@ if TYPE_CHECKING:
 VALUE_LAYOUT = r"%v\n"
 JSON_WORDS = ("json", "ndjson", "kcat")
 WORDS = (*JSON_WORDS, "value")
-_OPEN_JSON = rb'\s*(\[|(\[\s*)?\{(\s*"[^"\n]*"\s*:[^\n]*[,\[{])?)[ \t\r]*\n'
-"""A first line that opens a JSON document without closing it."""
 _FILE_NAME = r"[^%\\\n]*\w\.[A-Za-z]\w*|[\w.~/-]*/[\w.-]+"
 """A name with an extension, or a path, that has no verb or escape."""
 
@@ -44,18 +40,10 @@ def refuse_file_name(flag: str, layout: str) -> None:
         )
 
 
-def reader_for(
-    format: str,
-    *,
-    strict: bool,
-    warn: Callable[[str], None] | None = None,
-    lines: bool = True,
-    keeps_cr: bool = True,
-) -> Reader:
+def reader_for(format: str, *, strict: bool, lines: bool = True) -> Reader:
     """Return the reader for a produce format. Raises UsageError.
 
-    lines: passed to `LayoutReader`. keeps_cr: False if a schema encodes the values, which drops carriage
-    returns.
+    lines: False to read a layout's input as a stream of bytes, as Redpanda's rpk does, rather than as lines of text.
     """
     reject_unknown_format("--format", format, (*WORDS, "csv", "tsv"))
     if format in JSON_WORDS:
@@ -64,54 +52,18 @@ def reader_for(
         return JsonReader(from_kcat if format == "kcat" else from_envelope)
     from rpk.out.records.reader import LayoutReader
 
-    reader = LayoutReader(VALUE_LAYOUT if format == "value" else format, strict=strict, lines=lines)
-    if warn is None or not format.endswith(("value", r"\n")):
-        return reader  # other layouts may be binary, where these bytes are ordinary data
-    return MarkWarningReader(reader, warn, keeps_cr=keeps_cr and r"\r" not in format)
+    layout = VALUE_LAYOUT if format == "value" else format
+    reader = LayoutReader(layout, strict=strict, lines=lines)
+    is_lines = layout.endswith((r"\n", "\n"))  # as opposed to \x0a
+    if not (lines and reader.layout.is_text and (is_lines or reader.layout.ends_with_json)):
+        return reader
+    from rpk.out.records.text_reader import TextReader
 
-
-class MarkWarningReader:
-    """Warns when input for a layout has a byte order mark or CR line endings. Records are bytes, so both are kept.
-
-    Also warns when a JSON document would be split into lines.
-    """
-
-    def __init__(self, reader: Reader, warn: Callable[[str], None], *, keeps_cr: bool) -> None:
-        self._keeps_cr = keeps_cr
-        self.fields = reader.fields
-        self.error = reader.error
-        self._reader = reader
-        self._warn = warn
-        self._has_begun = False
-
-    def feed(self, data: bytes) -> list[InputRecord]:
-        """Parse more input, and return the records that it completes."""
-        if not self._has_begun and (encoding := marked_encoding(data)):
-            self._warn(
-                f"the input begins with a {encoding.upper()} byte order mark, and its bytes are produced unchanged; "
-                "save text as UTF-8 without the mark"
-            )
-        elif not self._has_begun and self._keeps_cr and data.partition(b"\n")[0].endswith(b"\r"):
-            ending = r"\r\n" if b"\n" in data else r"\r"
-            self._warn(
-                "the first line ends with a carriage return, which is produced with the record; "
-                f"to drop it, end the format with {ending}, as in -f '%v{ending}'"
-            )
-        if not self._has_begun and re.match(_OPEN_JSON, data[:4096].removeprefix(BOM_UTF8)):
-            self._warn(
-                "the input looks like JSON that spans several lines, but each line becomes a record; "
-                "put each document on one line with jq -c . FILE, or each item of an array with jq -c '.[]' FILE"
-            )
-        self._has_begun = True
-        records = self._reader.feed(data)
-        self.error = self._reader.error
-        return records
-
-    def finish(self) -> list[InputRecord]:
-        """Return the remaining records at the end of the input."""
-        records = self._reader.finish()
-        self.error = self._reader.error
-        return records
+    return TextReader(
+        reader,
+        converts_line_ends=is_lines and not any(each in layout for each in (r"\r", r"\x0d", "\r")),
+        splits_json=reader.layout.columns == ("value",),
+    )
 
 
 def partition_keeping_reader(format: str, partition_count: Callable[[InputRecord], int | None]) -> Reader:

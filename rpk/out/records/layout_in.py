@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from rpk.out.records import steps
 from rpk.out.records.errors import InputError, LayoutError
-from rpk.out.records.numbers import NumberReader
+from rpk.out.records.numbers import DECIMAL_NAMES, NumberReader
 from rpk.out.records.scanner import Token, Verb, scan
 from rpk.out.records.steps import Cursor, Setter, Step
 
@@ -33,6 +33,12 @@ class InputLayout(NamedTuple):
     delimiters: tuple[bytes, ...]
     by_line: bool
     """Each record is a line of several fields: blank lines are skipped, and a missing delimiter is an error."""
+    is_text: bool
+    """No size or binary number depends on the exact bytes of the input."""
+    has_json: bool
+    """A field is JSON, so white space alone is no record."""
+    ends_with_json: bool
+    """The layout is one line of text whose last field is JSON, which the next record may follow after blank lines."""
 
 
 def _size_setter(letter: str) -> Callable[[Cursor, int], None]:
@@ -171,6 +177,8 @@ class _Compiler:
                 )
             if name == "json":
                 self.steps.append(steps.json_value(letter, setter))
+                if self.tokens[at:] in ((b"\n",), (b"\r\n",)):
+                    self.steps.append(steps.blanks(b" \t" if self.tokens[at] == b"\r\n" else b" \t\r"))
             else:
                 argument = verb.modifier.argument if verb.modifier else None
                 self.steps.append(steps.pattern(letter, _expression(letter, argument or ""), setter))
@@ -241,6 +249,17 @@ def _is_text(verb: Verb) -> bool:
     return verb.letter in TEXT_FIELDS and verb.modifier.name != "re"
 
 
+def _is_binary(token: Token) -> bool:
+    if isinstance(token, bytes) or token.letter in TEXT_FIELDS:
+        return False
+    is_decimal = token.modifier is None or token.modifier.name in (*DECIMAL_NAMES, "bool") or _is_fixed(token)
+    return token.letter in SIZE_OF.values() or not is_decimal or any(map(_is_binary, token.inner))
+
+
+def _is_json(token: Token) -> bool:
+    return isinstance(token, Verb) and token.modifier is not None and token.modifier.name == "json"
+
+
 def compile_input(layout: str, *, lines: bool = False) -> InputLayout:
     """Compile `layout`; with `lines`, a layout that is one line of fields is read by line. Raises LayoutError."""
     tokens = scan(layout)
@@ -254,6 +273,8 @@ def compile_input(layout: str, *, lines: bool = False) -> InputLayout:
     columns: tuple[str, ...] = ()
     if compiler.plain:
         columns = tuple(TEXT_FIELDS[token.letter] for token in tokens if isinstance(token, Verb))
+    is_text = not any(map(_is_binary, tokens))
+    is_one_line = not any(isinstance(token, bytes) and b"\n" in token for token in tokens)
     return InputLayout(
         steps=tuple(compiler.steps),
         presets=tuple(compiler.presets),
@@ -264,5 +285,8 @@ def compile_input(layout: str, *, lines: bool = False) -> InputLayout:
         - {""},
         columns=columns,
         by_line=by_line,
+        is_text=is_text,
+        has_json=any(map(_is_json, tokens)),
+        ends_with_json=is_text and is_one_line and _is_json(tokens[-1]),
         delimiters=tuple(token for token in tokens if isinstance(token, bytes)) if columns else (),
     )

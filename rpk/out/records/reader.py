@@ -21,11 +21,11 @@ class LayoutReader:
     """
 
     def __init__(self, layout: str, *, strict: bool = False, lines: bool = False) -> None:
-        self._layout = compile_input(layout, lines=lines)
-        self.fields = self._layout.fields
+        self.layout = compile_input(layout, lines=lines)
+        self.fields = self.layout.fields
         self.error: InputError | None = None
         self._strict = strict
-        self._split = _splitter(self._layout) if self._layout.columns else None
+        self._split = _splitter(self.layout) if self.layout.columns else None
         self._pending = bytearray()
         self._waiting = NeedMore()
         self._records = 0
@@ -41,12 +41,12 @@ class LayoutReader:
             self._pending.clear()
         if self._split is not None:
             records, used = self._split(data)
-            is_irregular = self._layout.by_line and used != data.rfind(b"\n") + 1  # a blank or malformed line
+            is_irregular = self.layout.by_line and used != data.rfind(b"\n") + 1  # a blank or malformed line
             if is_irregular or not used:  # the steps know which delimiter a long record waits for
                 return self._parse(data, at_end=False)
             self._records += len(records)
             self._keep(data, used)
-            self._waiting = NeedMore(delimiter=self._layout.delimiters[-1], scanned=0)
+            self._waiting = NeedMore(delimiter=self.layout.delimiters[-1], scanned=0)
             return records
         return self._parse(data, at_end=False)
 
@@ -56,7 +56,7 @@ class LayoutReader:
             return []
         data = bytes(self._pending)
         self._pending.clear()
-        return self._parse(data, at_end=True)
+        return [] if self.layout.has_json and data.isspace() else self._parse(data, at_end=True)
 
     def _may_complete_record(self, new: bytes) -> bool:
         """Return whether the new bytes could complete the pending record. This keeps parsing of huge records linear."""
@@ -82,10 +82,11 @@ class LayoutReader:
 
     def _parse(self, data: bytes, *, at_end: bool) -> list[InputRecord]:
         records: list[InputRecord] = []
-        steps, presets = self._layout.steps, self._layout.presets
+        steps, presets = self.layout.steps, self.layout.presets
+        skips_blank_lines = self.layout.by_line or self.layout.ends_with_json
         at = 0
         while at < len(data):
-            if self._layout.by_line and data.startswith((b"\n", b"\r\n"), at):
+            if skips_blank_lines and data.startswith((b"\n", b"\r\n"), at):
                 at = data.index(b"\n", at) + 1
                 continue
             cursor = Cursor(at_end=at_end, lenient_end=not self._strict)

@@ -198,6 +198,17 @@ def json_value(letter: str, setter: Setter) -> Step:
     return step
 
 
+def blanks(characters: bytes) -> Step:
+    """Return a step that skips any run of these characters. A step that waits for more input must follow it."""
+
+    def step(data: bytes, at: int, _cursor: Cursor) -> int:
+        while at < len(data) and data[at] in characters:
+            at += 1
+        return at
+
+    return step
+
+
 def pattern(letter: str, expression: re.Pattern[bytes], setter: Setter) -> Step:
     """Return a step that reads the match of a regular expression at the current position."""
 

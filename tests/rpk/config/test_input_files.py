@@ -18,7 +18,6 @@ from rpk.config.node_file import NodeFile
 from rpk.config.scalars import as_text
 from rpk.out.errors import UsageError
 from rpk.out.records.json_reader import JsonReader
-from rpk.topic.record_formats import reader_for
 from rpk.wasm.project import read_project
 from tests.support.properties import examples
 
@@ -236,15 +235,6 @@ def test_json_records_in_any_encoding_keep_a_mark_inside_a_value(saved, chunk):
     records = [each for at in range(0, len(data), chunk) for each in reader.feed(data[at : at + chunk])]
     assert [each["value"] for each in records + reader.finish()] == ["\ufeffé".encode(), b"b"]
     assert reader.error is None
-
-
-def test_raw_records_keep_their_bytes_with_one_warning():
-    messages = []
-    reader = reader_for(r"%v\n", strict=False, warn=messages.append)
-    records = reader.feed(b"\xef\xbb\xbfa\r\n") + reader.feed(b"\xef\xbb\xbfb\n") + reader.finish()
-    assert [each["value"] for each in records] == [b"\xef\xbb\xbfa\r", b"\xef\xbb\xbfb"]
-    assert len(messages) == 1
-    assert "UTF-8 byte order mark" in messages[0]
 
 
 @pytest.mark.parametrize("separator", [",", ";", "\t"])

@@ -11,8 +11,6 @@ import time
 
 import pytest
 
-from rpk.topic.record_formats import reader_for
-
 
 @pytest.mark.smoke
 def test_each_input_line_is_produced_and_its_ack_printed(rpk, new_topic):
@@ -291,22 +289,6 @@ def test_a_line_that_the_terminal_truncated_is_not_produced(rpk, new_topic):
         assert b"too long for the terminal" in process.communicate(timeout=60)[1]
     assert process.returncode == 1
     assert rpk.consume(topic, "-f", "%v") == b"a" * 4094
-
-
-@pytest.mark.parametrize(
-    ("data", "warns"),
-    [
-        (b'{\n  "a": 1\n}\n', True),
-        (b"[\r\n  1\r\n]\r\n", True),
-        (b'[{"a": 1,\n  "b": 2}]\n', True),
-        (b'{"a": [1]}\n{"a": 2}\n', False),
-        (b"[INFO] a,\nb\n", False),
-    ],
-)
-def test_json_that_spans_lines_gets_a_warning(data, warns):
-    warnings = []
-    reader_for("value", strict=False, warn=warnings.append).feed(data)
-    assert any("jq -c" in each for each in warnings) == warns
 
 
 @pytest.mark.smoke

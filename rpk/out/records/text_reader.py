@@ -1,0 +1,125 @@
+"""Reads a text file through a layout, without the marks of the program that saved it."""
+
+from __future__ import annotations
+
+import codecs
+import re
+
+from rpk.out.byte_order_mark import MARK, marked_encoding
+from rpk.out.records.errors import InputError
+from rpk.out.records.incoming import InputRecord, Reader
+
+_BYTES_HINT = r"to take the bytes of each line as they are, end the layout with \x0a, as in -f '%v\x0a'"
+_MARK_STARTS = (b"\xef", b"\xfe", b"\xff", b"\0")
+_MARK_BYTES_MAX = 4
+_CONTROL = re.compile(rb"[\0-\x08\n-\x1a\x1c-\x1f]")
+"""A line break, or a byte that text lacks. Tabs and the escapes of colors are text."""
+_OPEN_JSON = rb'\s*(\[|(\[\s*)?\{(\s*"[^"\n]*"\s*:[^\n]*[,\[{])?)[ \t\r]*\n'
+"""A first line that opens a JSON document without closing it."""
+_HEAD_BYTES = 4096
+
+
+class TextReader:
+    """A `Reader` that passes UTF-8 without a byte order mark to a layout's reader.
+
+    The start of the input decides what changes: without a mark, and without a first line of text that ends with CRLF,
+    every byte is passed on, so binary lines are safe.
+    """
+
+    def __init__(self, reader: Reader, *, converts_line_ends: bool, splits_json: bool) -> None:
+        """converts_line_ends: the layout expects LF. splits_json: it would cut a JSON document into lines."""
+        self.fields = reader.fields
+        self.error: InputError | None = None
+        self._reader = reader
+        self._start: bytes | None = b""
+        """The first bytes, until they show whether there is a mark."""
+        self._decoder: codecs.IncrementalDecoder | None = None
+        self._is_line_start = True
+        self._line_end: bytes | None = None if converts_line_ends else b"\n"
+        """The first control byte of the input or CRLF, once it has been seen."""
+        self._held_cr = b""
+        self._has_lf = False
+        self._first_line = b"" if splits_json else None
+
+    def feed(self, data: bytes) -> list[InputRecord]:
+        """Parse more input, and return the records that it completes."""
+        return self._parse(data, at_end=False)
+
+    def finish(self) -> list[InputRecord]:
+        """Return the remaining records at the end of the input."""
+        return self._parse(b"", at_end=True)
+
+    def _parse(self, data: bytes, *, at_end: bool) -> list[InputRecord]:
+        if self.error is not None:
+            return []
+        try:
+            data = self._with_lf(self._decoded(data, at_end=at_end), at_end=at_end)
+            self._check_first_line(data)
+        except UnicodeDecodeError as error:
+            self.error = InputError(
+                f"the input begins with a {error.encoding.upper()} byte order mark, but is not such text: {error.reason}",
+                hint=_BYTES_HINT,
+            )
+            return []
+        except InputError as error:
+            self.error = error
+            return []
+        records = self._reader.feed(data) if data else []
+        if at_end:
+            records += self._reader.finish()
+        self.error = self._reader.error
+        return records
+
+    def _decoded(self, data: bytes, *, at_end: bool) -> bytes:
+        if self._start is not None:
+            data = self._start + data
+            if (
+                len(data) < _MARK_BYTES_MAX
+                and data[:1] in (b"", *_MARK_STARTS)
+                and not (at_end or b"\n" in data)
+            ):
+                self._start = data
+                return b""
+            self._start = None
+            if encoding := marked_encoding(data):
+                errors = "surrogateescape" if encoding == "utf-8" else "strict"
+                self._decoder = codecs.getincrementaldecoder(encoding)(errors)
+        if self._decoder is None:
+            return data
+        if not (text := self._decoder.decode(data, at_end)):
+            return b""
+        unmarked = text.removeprefix(MARK) if self._is_line_start else text
+        self._is_line_start = text.endswith("\n")
+        # Concatenated files have a mark each.
+        return unmarked.replace(f"\n{MARK}", "\n").encode("utf-8", "surrogateescape")
+
+    def _with_lf(self, data: bytes, *, at_end: bool) -> bytes:
+        if self._line_end in (None, b"\r\n"):
+            data = self._held_cr + data
+            self._held_cr = b"\r" if data.endswith(b"\r") and not at_end else b""
+            data = data.removesuffix(self._held_cr)
+            if self._line_end is None and (found := _CONTROL.search(data)):
+                self._line_end = b"\r\n" if data.startswith(b"\r\n", found.start()) else found[0]
+            if self._line_end == b"\r\n":
+                return data.replace(b"\r\n", b"\n")
+            if self._line_end is not None:
+                data += self._held_cr
+        self._has_lf = self._has_lf or b"\n" in data
+        if at_end and self._line_end == b"\r" and not self._has_lf:
+            raise InputError(
+                "the input has carriage returns but no line feed, so all its lines would become one record",
+                hint=r"end the layout with \r, as in -f '%v\r'; for a single record, use -f %v",
+            )
+        return data
+
+    def _check_first_line(self, data: bytes) -> None:
+        if self._first_line is None:
+            return
+        head = self._first_line + data[:_HEAD_BYTES]
+        self._first_line = None if b"\n" in head.lstrip() or len(head) >= _HEAD_BYTES else head
+        if head.lstrip().startswith((b"[", b"{")) and re.match(_OPEN_JSON, head):
+            raise InputError(
+                "the input is JSON that spans several lines, but each line would become a record",
+                hint="produce each document with -f '%v{json}', or each item of an array with jq -c '.[]'; "
+                + _BYTES_HINT,
+            )
