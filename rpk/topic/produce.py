@@ -73,8 +73,8 @@ def command(flags: ProduceFlags) -> None:
     produced as tombstones with -Z.
 
     With -f csv or tsv, each row becomes a JSON object with the names in the header row or in --columns. Its values
-    are strings, unless --schema-id gives them other types. If a second separator fits the input, rpk warns or stops;
-    name the right one with --separator.
+    are strings, unless --schema-id gives them other types. If two separators fit the input, name the right one with
+    --separator.
 
     With --transactional-id, read-committed consumers see all records at once, after the whole input has been
     produced. Any failure, including Ctrl-C, aborts the transaction. The transaction times out after 15 minutes, and

@@ -101,12 +101,16 @@ def _header(text: str) -> tuple[str, bytes | None]:
 
 
 def _reader(run: Run, flags: ProduceFlags, topics: TopicCheck) -> Reader:
-    out, columns = run.out, comma_separated(flags.columns) if flags.columns else None
+    columns = comma_separated(flags.columns) if flags.columns else None
     if flags.format in TABLE_FORMATS and not flags.keep_partitions:
         from rpk.out.records.csv_reader import CsvReader
 
         return CsvReader(
-            flags.format, out.warning, separator=flags.separator, key_column=flags.key_column, columns=columns
+            flags.format,
+            separator=flags.separator,
+            key_column=flags.key_column,
+            columns=columns,
+            requires_names=bool(flags.schema_id),
         )
     table_flags = {"--key-column": flags.key_column, "--separator": flags.separator, "--columns": columns}
     for flag, value in table_flags.items():
@@ -114,7 +118,7 @@ def _reader(run: Run, flags: ProduceFlags, topics: TopicCheck) -> Reader:
             raise UsageError(f"{flag} requires -f csv or -f tsv")
     if flags.keep_partitions:
         return _keeping_partitions(flags, topics)
-    return reader_for(flags.format, strict=flags.strict, lines=not out.compatible)
+    return reader_for(flags.format, strict=flags.strict, lines=not run.out.compatible)
 
 
 def _keeping_partitions(flags: ProduceFlags, topics: TopicCheck) -> Reader:

@@ -1,4 +1,4 @@
-"""Recognizes a CSV header that is really the first row of data."""
+"""Tells a CSV header from a row of data."""
 
 from __future__ import annotations
 
@@ -41,11 +41,14 @@ def _kind(text: str) -> str | None:
     return match.lastgroup if match else None
 
 
-def reordered(names: list[str], cells: list[str]) -> list[str] | None:
-    """Return `names` in the order of `cells`, if those are the same names in any order and case."""
-    spellings = {name.casefold(): name for name in names}
-    found = [cell if cell in names else spellings.get(cell.casefold(), cell) for cell in cells]
-    return found if sorted(found) == sorted(names) else None
+def spells(names: list[str], cells: list[str]) -> bool:
+    """Return whether `cells` are the `names` in their order, apart from case, spaces and punctuation."""
+    return list(map(_letters, names)) == list(map(_letters, cells))
+
+
+def has_same_names(names: list[str], cells: list[str]) -> bool:
+    """Return whether `cells` are the `names` in any order and case."""
+    return sorted(map(str.casefold, names)) == sorted(map(str.casefold, cells))
 
 
 def resembles(names: list[str], cells: list[str]) -> bool:
@@ -55,4 +58,4 @@ def resembles(names: list[str], cells: list[str]) -> bool:
 
 
 def _letters(text: str) -> str:
-    return "".join(filter(str.isalnum, text.casefold()))
+    return "".join(filter(str.isalnum, text.casefold())) or text

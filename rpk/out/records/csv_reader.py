@@ -7,12 +7,12 @@ import io
 import json
 import re
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 
 from rpk.out.byte_order_mark import MARK, TextDecoder
 from rpk.out.errors import UsageError
-from rpk.out.records.csv_header import name_like_data, reordered, resembles
+from rpk.out.records.csv_header import has_same_names, name_like_data, resembles, spells
 from rpk.out.records.errors import InputError
 from rpk.out.records.incoming import InputRecord
 
@@ -23,8 +23,6 @@ _SEPARATOR_HINT = re.compile(r'"?sep=([^"\n])"?')
 """The optional first line that Excel understands."""
 _QUOTED = re.compile(r'"[^"]*"')
 _BRACKETED = re.compile(r"\([^()\t]*\)|\[[^][\t]*]")
-_COMMA_AS_TEXT = re.compile(r"[^,]*(?:\d,-?\d|, )[^,]*")
-"""A cell whose only comma reads as a decimal mark or as punctuation."""
 _OPEN_QUOTE = re.compile(rf'(?:^|[{SEPARATORS}] ?)"')
 _UNDECODED = re.compile("[\0\udc80-\udcff]")
 _HEADER_HINT = "the first row must name every column: remove titles and totals, and quote cells that contain the separator; without a header, pass --columns"
@@ -39,21 +37,26 @@ class _Incomplete(Exception):
 
 
 class CsvReader:
-    """A `Reader` of rows. Without `separator`, it takes the commonest one in the header that fits the first row."""
+    """A `Reader` of rows. Without `separator`, it takes the one in the header that fits the first row.
+
+    Where the input allows two readings, it stops before the row in doubt.
+    """
 
     def __init__(
         self,
         format: str,
-        warn: Callable[[str], None],
         *,
         separator: str | None = None,
         key_column: str | None = None,
         columns: list[str] | None = None,
+        requires_names: bool = False,
     ) -> None:
-        """format: csv or tsv. columns: the names, for input without a header. Raises UsageError."""
+        """format: csv or tsv. columns: the names, for input without a header. requires_names: a schema follows, so
+        no field can be called "". Raises UsageError.
+        """
         if columns is not None:
             _check_columns(columns, key_column)
-        self._columns = columns
+        self._columns, self._requires_names = columns, requires_names
         separator = "\t" if separator in ("tab", r"\t") else separator
         if separator is not None and (len(separator) != 1 or separator in '"\r\n'):
             raise UsageError(
@@ -61,7 +64,7 @@ class CsvReader:
             )
         self.fields = frozenset({"value"} if key_column is None else {"key", "value"})
         self.error: InputError | None = None
-        self._is_tsv, self._warn, self._key_column = format == "tsv", warn, key_column
+        self._is_tsv, self._key_column = format == "tsv", key_column
         self._declared = separator
         """The separator that the flag or the file names."""
         self._decoder = TextDecoder("surrogateescape")
@@ -77,12 +80,13 @@ class CsvReader:
         self._spaced: set[str] = set()
         """The separators that a space always follows in the header."""
         self._row_count = 0
-        self._has_skipped_index = False
-        self._has_warned_of_title = False
-        self._previous_has_bar = False
+        self._keeps_unnamed = False
+        """Whether the first column has no name, and values other than row numbers."""
+        self._doubtful: tuple[InputRecord, int] | None = None
+        """A single column's row with its number of bars, until the next row shows that it is no header."""
         self._names: list[str] = []
         self._header: list[str] = []
-        """The names as the input spells them."""
+        """The names as the input spells them; empty if it has no header."""
         self._watched_names: frozenset[str] = frozenset()
         """The case-folded names, with one of which a later header begins."""
         csv.field_size_limit(ROW_CHARS_MAX)
@@ -108,7 +112,7 @@ class CsvReader:
                 problem = "has a quote that is not closed" if at_end else f"exceeds {ROW_CHARS_MAX >> 20} MiB"
                 self.error = self._error(f"the row {problem}", "check for a missing quote")
             elif at_end and self._names and not self._row_count:
-                self._warn_of_missing_header(self._names)
+                self._check_header(self._names)
         except csv.Error as error:
             hint = 'within a quoted cell, write a quote as ""; for another separator, pass --separator'
             self.error = self._error(str(error), hint)
@@ -116,6 +120,9 @@ class CsvReader:
             self.error = self._error("the input is not Unicode text", _ENCODING_HINT)
         except InputError as error:
             self.error = error
+        if self._doubtful and (at_end or self.error):
+            records.append(self._doubtful[0])
+            self._doubtful = None
         return records
 
     def _is_still_quoted(self) -> bool:
@@ -137,8 +144,8 @@ class CsvReader:
                 self._choose_dialect(lines[self._line - first :], at_end=at_end)
             start = self._line
             for cells, line_count in self._rows(lines[start - first :], self._separator):
-                if any(map(str.strip, cells)) and (record := self._record(cells, lines[self._line - first])):
-                    yield record
+                if any(map(str.strip, cells)) and (record := self._record(cells)):
+                    yield from self._undoubted(record, cells, lines[self._line - first])
                 self._line = start + line_count
         self._pending = "".join([*lines[self._line - first :], rest])
         if self._names:
@@ -196,15 +203,10 @@ class CsvReader:
         elif len(found) > 1:
             rows = {each: row for each in found if (row := self._first_row(lines, each, at_end=at_end))}
             found = list(rows) or found
-            if rivals := [each for each in list(rows)[1:] if self._rivals(each, found[0], bare, rows[each])]:
-                raise self._ambiguity([found[0], *rivals])
-            if others := [
+            if rivals := [
                 each for each in list(rows)[1:] if not self._is_text(each, found[0], rows[found[0]])
             ]:
-                self._warn(
-                    f"the input is split at {_shown(found[0])}, but the separator {_shown(others[0])} also fits; "
-                    "check the records with rpk topic consume, and name the right one with --separator"
-                )
+                raise self._ambiguity([found[0], *rivals])
         self._separator = found[0] if found else ","
 
     def _fitting_columns(self, lines: list[str], found: list[str], *, at_end: bool) -> list[str]:
@@ -238,16 +240,6 @@ class CsvReader:
             raise
         return cells if _fits(cells, names) else None
 
-    def _rivals(self, other: str, commonest: str, header: str, cells: list[str]) -> bool:
-        """Return whether `other`, which gives the first row `cells`, is as plausible as the commonest separator."""
-        if commonest in self._spaced and other not in self._spaced:
-            return True  # as in "Price, EUR;Weight, kg"
-        if commonest == "," and all(_COMMA_AS_TEXT.fullmatch(each) for each in cells if "," in each):
-            return True
-        if other == "|" and commonest in ",\t":
-            return False  # a bar often lists alternatives within a cell
-        return commonest == "|" or header.count(other) == header.count(commonest)
-
     def _is_text(self, other: str, chosen: str, cells: list[str]) -> bool:
         """Return whether `other` is clearly no separator, given the first row's `cells` as split at `chosen`."""
         if chosen == "\t":
@@ -255,102 +247,111 @@ class CsvReader:
         # Punctuation in the header and a decimal mark below it, as in "Price, net" and "2,50".
         return other == "," and other in self._spaced and not any(", " in each for each in cells)
 
-    def _record(self, cells: list[str], first_line: str) -> InputRecord | None:
+    def _record(self, cells: list[str]) -> InputRecord | None:
         if not self._names:
-            header: list[str] | None = cells
-            if self._columns:  # a lone cell may as well be a value
-                header = reordered(self._columns, _column_names(cells)) if len(cells) > 1 else None
-            self._read_header(header or self._columns or cells)
-            if header:
-                self._header = _column_names(cells)
-                self._warn_of_reordered_columns()
+            names = self._names_of_header(_column_names(cells), is_lone=len(cells) == 1)
+            self._read_header(names or self._columns or cells)
+            self._header = _column_names(cells) if names else []
+            self._watched_names = frozenset(map(str.casefold, (*self._names, *self._header)))
+            if names:
                 return None
-            self._warn_of_similar_header(cells)
         names = self._names
         if not _fits(cells, names):
             source, hint = ("--columns", _COLUMNS_HINT) if self._columns else ("the header", _HEADER_HINT)
             raise self._error(f"the row has {len(cells)} cells, but {source} names {len(names)}", hint)
         if not self._row_count:
-            self._warn_of_missing_header(cells)
-        if len(names) == 1 and not (self._declared or self._is_tsv or self._columns):
-            self._check_single_column(cells[0], is_quoted=first_line.startswith('"'))
-        if len(names) > 1 and [cells[0].removeprefix(MARK), *cells[1 : len(names)]] in (names, self._header):
-            raise self._error("the header is repeated", "produce each file separately")
-        if cells[0].removeprefix(MARK).strip().casefold() in self._watched_names:
-            self._warn_of_later_header(cells)
+            self._check_header(cells)
+        if len(names) > 1 and cells[0].removeprefix(MARK).strip().casefold() in self._watched_names:
+            self._check_later_header(_column_names([cells[0].removeprefix(MARK), *cells[1:]]))
         row = dict(zip(names, cells, strict=False))
-        if row.pop("", None) is not None:
+        if "" in row:
             self._check_unnamed(cells)
+            if self._keeps_unnamed:
+                row[""] = cells[0]
+            else:
+                del row[""]
         self._row_count += 1
         record: InputRecord = {"value": _encode(row).encode(), "line": self._line}
         if self._key_column is not None:
             record["key"] = row[self._key_column].encode() or None
         return record
 
-    def _warn_of_missing_header(self, row: list[str]) -> None:
+    def _names_of_header(self, cells: list[str], *, is_lone: bool) -> list[str] | None:
+        """Return the names of the columns if the first row is a header, and None if it is data."""
+        columns = self._columns
+        if not columns:
+            return cells
+        if is_lone:
+            return None  # it may as well be a value
+        unnamed = next(at for at, cell in enumerate(cells) if cell)
+        if spells(columns, cells[unnamed:]):
+            return [*cells[:unnamed], *columns]
+        if spells(columns[unnamed:], cells[unnamed:]):
+            return columns
+        if resembles(columns, cells):
+            raise self._error(
+                "the row looks like a header, but its names or their order differ from --columns",
+                "omit --columns to follow the header, or remove this line to follow --columns",
+            )
+        return None
+
+    def _check_header(self, row: list[str]) -> None:
         if not self._columns and (name := name_like_data(self._names, row)):
-            self._warn(
-                f"the first row names the columns and is not produced, but {name[:100]!r} looks like data; "
-                "if the input has no header, name the columns with --columns"
+            raise InputError(
+                f"the first row must name the columns, but {name[:100]!r} looks like data",
+                hint="name the columns with --columns; a first row of several such names is skipped as a header",
             )
 
-    def _warn_of_reordered_columns(self) -> None:
-        if self._columns and self._names != self._columns:
-            self._warn(
-                f"line {self._line} has the names of --columns in another order, and its order is followed; "
-                "to name the cells in the order of --columns instead, remove that line from the input"
+    def _check_later_header(self, cells: list[str]) -> None:
+        if cells == self._names or has_same_names(self._header, cells):
+            raise self._error(
+                "the header is repeated" if cells == self._header else "the row looks like another header",
+                "remove any title, and produce each file separately; if the row is data, remove the first header "
+                "and pass --columns",
             )
 
-    def _warn_of_similar_header(self, cells: list[str]) -> None:
-        if resembles(self._names, cells):
-            self._warn(
-                f"line {self._line} looks like a header, but is produced, because its names differ from --columns; "
-                "check the records with rpk topic consume, and omit --columns to use the header"
-            )
+    def _undoubted(self, record: InputRecord, cells: list[str], first_line: str) -> tuple[InputRecord, ...]:
+        """Return the records that are now certain, and refuse a table below a title, which reads as one column.
 
-    def _warn_of_later_header(self, cells: list[str]) -> None:
-        """Warn once of a row that has the names in another order or case, which may also be data."""
-        if len(self._names) > 1 and reordered(
-            self._names, _column_names([cells[0].removeprefix(MARK), *cells[1:]])
-        ):
-            self._watched_names = frozenset()
-            self._warn(
-                f"line {self._line} looks like another header, but is produced and does not reorder the columns; "
-                "check the records with rpk topic consume; remove any title, and produce each file separately"
-            )
-
-    def _check_single_column(self, cell: str, *, is_quoted: bool) -> None:
-        """Detect a table below a title. Bars are common in text, so they only warn, and only in consecutive rows."""
-        if any(each in cell for each in ";\t"):
+        Bars are common in text, so they count as separators only if consecutive rows have equally many.
+        """
+        if len(self._names) > 1 or self._declared or self._is_tsv or self._columns:
+            return (record,)
+        if any(each in cells[0] for each in ";\t"):
             raise self._error("the row has a separator, but the header has none", _TITLE_HINT)
-        has_bar = "|" in cell and not is_quoted
-        if has_bar and self._previous_has_bar and not self._has_warned_of_title:
-            self._has_warned_of_title = True
-            self._warn(
-                f"the input is read as one column, but the separator '|' also fits at line {self._line}; "
-                f"check the records with rpk topic consume, and {_TITLE_HINT}"
+        previous, self._doubtful = self._doubtful, None
+        bars = 0 if first_line.startswith('"') else cells[0].count("|")
+        if previous and previous[1] == bars:
+            raise InputError(
+                "the rows have the separator '|', but the header has none",
+                line=previous[0]["line"],
+                hint=_TITLE_HINT,
             )
-        self._previous_has_bar = has_bar
+        certain = (previous[0],) if previous else ()
+        if not bars:
+            return (*certain, record)
+        self._doubtful = record, bars
+        return certain
 
     def _check_unnamed(self, cells: list[str]) -> None:
-        """Refuse values without a name, except the leading index of pandas and R. Warn if it is no row number."""
+        """Refuse to drop values that have no name. The row numbers of pandas and R are not values."""
         for at, name in enumerate(self._names):
-            if name or not cells[at].strip():
+            cell = cells[at].strip()
+            if name or not cell or self._columns or (at == 0 and self._keeps_unnamed):
                 continue
             if any(self._names[:at]):
                 raise self._error(f"column {at + 1} has a value, but no name", _HEADER_HINT)
-            if not self._has_skipped_index and cells[at] not in (
-                str(self._row_count),
-                str(self._row_count + 1),
-            ):
-                self._has_skipped_index = True
-                self._warn(
-                    f"column {at + 1} has no name and is skipped as a row index; name it in the header to keep it"
+            if cell in (str(self._row_count), str(self._row_count + 1)):
+                continue
+            if at or self._row_count or self._requires_names:
+                raise self._error(
+                    f"column {at + 1} has no name, and its value {cell[:100]!r} is not the row's number",
+                    "name every column with --columns, or only the named ones to skip this column",
                 )
+            self._keeps_unnamed = True
 
     def _read_header(self, cells: list[str]) -> None:
         names = self._names = _column_names(cells)
-        self._watched_names = frozenset(map(str.casefold, names))
         if repeated := [name for name, count in Counter(filter(None, names)).items() if count > 1]:
             raise self._error(f"several columns are named {repeated[0]!r}", _HEADER_HINT)
         if self._key_column is not None and self._key_column not in filter(None, names):

@@ -86,7 +86,7 @@ def test_a_layout_without_a_delimiter_stops_at_the_limit(parsed):
 
 
 def test_a_long_csv_line_is_not_split_until_it_ends(monkeypatch):
-    source, calls = CsvReader("csv", pytest.fail), []
+    source, calls = CsvReader("csv"), []
     source.feed(b"note\n")
     records = source._records
     monkeypatch.setattr(source, "_records", lambda **options: calls.append(1) or records(**options))

@@ -17,8 +17,8 @@ from rpk.out.records.csv_reader import CsvReader
 from tests.support.fakes.one_schema_registry import OneSchemaRegistry
 
 
-def read(data, size=1000, format="csv", warn=pytest.fail, **options):
-    reader, records = CsvReader(format, warn, **options), []
+def read(data, size=1000, format="csv", **options):
+    reader, records = CsvReader(format, **options), []
     for at in range(0, len(data), size):
         records += [] if reader.error else reader.feed(data[at : at + size])
     records += [] if reader.error else reader.finish()
@@ -117,15 +117,20 @@ def test_two_plausible_separators_are_refused(data):
         (b"a,b,c|d\n1,2,x|y,\n", "|", {"a": "1", "b": "2", "c|d": "x|y"}),
         (b"id;r,g,b\n1;255,0,0\n", ";", {"id;r": "1;255", "g": "0", "b": "0"}),
         (b"Orders\nid|item\n1|tea\n", "|", {"Orders": "1|tea"}),
-        (b"Orders\nMarch\n\nid|item\n1|tea\n2|jam\n", "|", {"Orders": "2|jam"}),
     ],
 )
-def test_a_second_separator_that_fits_warns_once_unless_one_is_named(data, other, last, size):
-    warnings = []
-    rows, error = read(data, size, warn=warnings.append)
+def test_a_second_separator_that_fits_is_refused_unless_one_is_named(data, other, last, size):
+    rows, error = read(data, size)
+    assert (rows, f"'{other}'" in error) == ([], True)
+    rows, error = read(data, size, separator=",")
     assert (rows[-1], error) == (last, None)
-    assert [f"'{other}' also fits" in each for each in warnings] == [True]
-    assert read(data, size, separator=",") == (rows, None)
+
+
+@pytest.mark.parametrize("size", [1, 1000])
+def test_a_single_column_keeps_the_order_of_its_rows_with_bars(size):
+    cells = ["a|b", "c", "d|e", "f|g|h"]
+    assert read("\n".join(["note", *cells]).encode(), size) == ([{"note": each} for each in cells], None)
+    assert read(b"note\na|b\nc;d\n", size)[0] == [{"note": "a|b"}]
 
 
 def test_a_count_of_days_beyond_the_dates_of_spreadsheets_is_kept():
@@ -135,13 +140,20 @@ def test_a_count_of_days_beyond_the_dates_of_spreadsheets_is_kept():
         typed_row({"until": "2958465"}, columns)  # the same day in a spreadsheet
 
 
-def test_unnamed_index_gets_one_warning_unless_it_numbers_the_rows():
+def test_an_unnamed_first_column_is_skipped_only_if_it_numbers_the_rows():
     for data in (b",a\n0,x\n1,y\n", b'"",a\n"1",x\n"2",y\n'):
         assert read(data) == ([{"a": "x"}, {"a": "y"}], None)
-    warnings = []
-    assert read(b'"",a\n70,x\n71,y\n', warn=warnings.append) == ([{"a": "x"}, {"a": "y"}], None)
-    assert len(warnings) == 1
+    assert read(b",a\nA-17,x\n1,y\n") == ([{"": "A-17", "a": "x"}, {"": "1", "a": "y"}], None)
+    assert "is not the row's number" in read(b",a\nA-17,x\n", requires_names=True)[1]
     assert "column 2 has a value, but no name" in read(b"a,,b\n1,2,3\n")[1]
+
+
+def test_an_index_with_a_gap_is_refused_until_columns_names_or_omits_it():
+    data = b",a,b\n0,x,y\n7,z,w\n"
+    rows, error = read(data)
+    assert (len(rows), error.startswith("line 3 of the input: column 1 has no name")) == (1, True)
+    assert read(data, columns=["id", "a", "b"])[0][1] == {"id": "7", "a": "z", "b": "w"}
+    assert read(data, columns=["a", "b"])[0][1] == {"a": "z", "b": "w"}
 
 
 TYPES = {
@@ -289,38 +301,34 @@ def test_single_named_column_is_not_split(cell):
     assert read(f"{cell}\nc\n".encode(), columns=["note"]) == ([{"note": cell}, {"note": "c"}], None)
 
 
-@pytest.mark.parametrize("header", [b"total,id", b"Total, ID", b'\xef\xbb\xbf"TOTAL",id,'])
-def test_a_header_with_the_names_of_the_columns_decides_their_order(header):
-    rows, warnings = [{"id": "1", "total": "9.50"}], []
-    options = {"columns": ["id", "total"], "key_column": "id"}
-    assert read(header + b"\n9.50,1\n", warn=warnings.append, **options) == (rows, None)
-    assert ["its order is followed" in each for each in warnings] == [True]
+@pytest.mark.parametrize("header", [b"total,id", b"Total, ID", b'\xef\xbb\xbf"TOTAL",id,', b"id,total,tax"])
+def test_a_header_that_contradicts_the_columns_is_refused(header):
+    rows, error = read(header + b"\n9.50,1\n", columns=["id", "total"])
+    assert (rows, "differ from --columns" in error) == ([], True)
 
 
 @pytest.mark.parametrize("start", [b"", b"\n", b"sep=;\n"])
-def test_removing_the_line_that_the_warning_names_gives_the_order_of_the_columns(start):
-    lines, warnings = (start + b"payer;payee\nann;bob\n").splitlines(keepends=True), []
-    read(b"".join(lines), columns=["payee", "payer"], warn=warnings.append)
-    del lines[int(warnings[0].split()[1]) - 1]
+def test_removing_the_line_that_the_error_names_gives_the_order_of_the_columns(start):
+    lines = (start + b"payer;payee\nann;bob\n").splitlines(keepends=True)
+    _, error = read(b"".join(lines), columns=["payee", "payer"])
+    del lines[int(error.split()[1]) - 1]
     assert read(b"".join(lines), columns=["payee", "payer"]) == ([{"payee": "ann", "payer": "bob"}], None)
 
 
-def test_a_header_in_the_order_of_the_columns_is_skipped_quietly():
-    assert read(b"ID,Total\n1,2\n", columns=["id", "total"]) == ([{"id": "1", "total": "2"}], None)
+@pytest.mark.parametrize("header", [b"order_id,total", b"Order ID,Total"])
+def test_a_header_that_spells_the_columns_is_skipped(header):
+    assert read(header + b"\n1,2\n", columns=["order_id", "total"]) == (
+        [{"order_id": "1", "total": "2"}],
+        None,
+    )
 
 
-@pytest.mark.parametrize(
-    ("first", "warns"),
-    [(b"Name,Totals,Order_ID", True), (b"Order ID,Name,Total", True), (b"1,name,2", False)],
-)
-def test_a_first_row_with_most_names_of_the_columns_warns(first, warns):
-    warnings = []
-    rows, error = read(first + b"\n", columns=["order_id", "name", "total"], warn=warnings.append)
-    assert (len(rows), error, len(warnings)) == (1, None, warns)
+def test_a_first_row_with_one_name_of_the_columns_is_data():
+    assert read(b"1,name,2\n", columns=["id", "name", "n"]) == ([{"id": "1", "name": "name", "n": "2"}], None)
 
 
 def test_a_repeated_header_is_refused_in_the_spelling_of_the_input():
-    rows, error = read(b"Total,ID\n2,1\nTotal,ID\n", columns=["id", "total"], warn=[].append)
+    rows, error = read(b"I.D.,Total\n2,1\nI.D.,Total\n", columns=["id", "total"])
     assert (len(rows), "the header is repeated" in error) == (1, True)
 
 
@@ -328,17 +336,15 @@ def test_a_single_name_before_a_separator_is_a_header():
     assert read(b"id,\n1,\n", columns=["id"]) == ([{"id": "1"}], None)
 
 
-def test_columns_that_differ_only_in_case_are_told_apart():
-    assert read(b"A,a\n1,2\n", columns=["a", "A"], warn=[].append) == ([{"A": "1", "a": "2"}], None)
-    assert read(b"a,a\n", columns=["a", "A"]) == ([{"a": "a", "A": "a"}], None)
-
-
 @pytest.mark.parametrize("options", [{}, {"columns": ["id", "total"]}])
-def test_a_later_header_in_another_order_warns_once(options):
-    warnings = []
-    rows, error = read(b"id,total\n1,2\ntotal,id\n2,1\nID,Total\n", warn=warnings.append, **options)
-    assert (len(rows), error) == (4, None)
-    assert [each.split(" looks")[0] for each in warnings] == ["line 3"]
+@pytest.mark.parametrize("header", [b"total,id", b"ID,Total"])
+def test_a_later_header_is_refused_before_its_rows(options, header):
+    rows, error = read(b"id,total\n1,2\n" + header + b"\n2,1\n", **options)
+    assert (len(rows), error) == (1, "line 3 of the input: the row looks like another header")
+
+
+def test_input_without_a_header_has_no_later_one():
+    assert read(b"1,2\ny,x\n", columns=["x", "y"]) == ([{"x": "1", "y": "2"}, {"x": "y", "y": "x"}], None)
 
 
 def test_columns_decide_the_separator():
@@ -352,10 +358,16 @@ def test_columns_decide_the_separator():
     [b"1|Ann\n2|Bob\n3|Cy", b"Ann;9,50\nBob;3", b"1,Ann", b"a,2026-01-31\nb,2026-02-01", b"2001,a\n2002,b",
      b"1,2,3\n4,5,6", b"a@example.com\nb@example.com"],
 )  # fmt: skip
-def test_header_that_looks_like_data_warns_once(data):
-    warnings = []
-    assert read(data, warn=warnings.append)[1] is None
-    assert ["--columns" in each for each in warnings] == [True]
+def test_header_that_looks_like_data_is_refused(data):
+    rows, error = read(data)
+    assert (rows, "looks like data" in error) == ([], True)
+
+
+def test_columns_confirms_a_header_that_looks_like_data():
+    assert read(b"size,10,20\na,1,2\n", columns=["size", "10", "20"]) == (
+        [{"size": "a", "10": "1", "20": "2"}],
+        None,
+    )
 
 
 @pytest.mark.parametrize(
@@ -363,7 +375,7 @@ def test_header_that_looks_like_data_warns_once(data):
     [b"country,2024,2025\nPeru,1.5,2001", b"country,2024,2025", b"2024,2025\n1,2", b"0,1,2\n5,6,7",
      b"shop,2026-01-30,2026-01-31\na,1,2", b"shop,1,2,3\na,4,5,6"],
 )  # fmt: skip
-def test_header_of_a_wide_table_is_quiet(data):
+def test_header_of_a_wide_table_is_accepted(data):
     assert read(data)[1] is None
 
 

@@ -127,7 +127,7 @@ def test_tables_keep_their_text(format, seed):
             text.write(csv_rows.text(rows, lambda said=said: said.append("escaped")))
         else:
             csv.writer(text, "excel-tab").writerows(rows)
-        reader = CsvReader(format, said.append)
+        reader = CsvReader(format)
         after = [
             list(json.loads(each["value"]).values()) for each in read(reader, text.getvalue().encode(), rng)
         ]
