@@ -36,7 +36,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the generated comparisons run the previous release
+          fetch-depth: 0 # some tests run the code of an earlier release
           persist-credentials: false
       - uses: ./.github/actions/toolchains
         with:

@@ -52,7 +52,7 @@ def call(main, args):
         return end.code or 0
 
 
-def run(main, lines, stdin, merged):
+def run(main, lines, stdin):
     """Run command lines in one child process; return each exit status and the combined output."""
     with contextlib.ExitStack() as stack:
         *streams, statuses = (stack.enter_context(tempfile.TemporaryFile(buffering=0)) for _ in range(4))
@@ -62,8 +62,6 @@ def run(main, lines, stdin, merged):
             try:
                 for number, stream in enumerate(streams):
                     os.dup2(stream.fileno(), number)
-                if merged:
-                    os.dup2(1, 2)
                 sys.stdin, sys.stdout = os.fdopen(0, closefd=False), os.fdopen(1, "w", closefd=False)
                 signal.alarm(COMMAND_SECONDS_MAX)
                 for args in lines:
@@ -129,7 +127,7 @@ def serve(checkout):
         if "module" in request:
             response = public_names(checkout, request["module"])
         else:
-            response = run(main, request["lines"], request["stdin"], request["merged"])
+            response = run(main, request["lines"], request["stdin"])
         print(json.dumps(response), flush=True)
 
 

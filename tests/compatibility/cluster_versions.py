@@ -16,8 +16,9 @@ FORMATS = {
     26: ("64f24137", []),
     27: ("87275367", []),
     28: ("a671c3eb", []),
+    29: ("35b55024", []),
 }
 """Cluster version → a commit that writes it, and the features of `stored_writer` that are new in that commit."""
 
-PREVIOUS = "a671c3eb"
-"""The newest release, which may share its cluster version with an earlier one."""
+PREVIOUS = "35b55024"
+"""The newest release, whose interface is recorded. It may share its cluster version with an earlier one."""

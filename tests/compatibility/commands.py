@@ -1,4 +1,4 @@
-"""Collects facts about commands, aliases, arguments and flags from `rpk --print-tree`, and probes for hidden flags."""
+"""Collects facts about commands, aliases, arguments and flags from `rpk --print-tree`, and probes for shared flags."""
 
 import json
 from itertools import permutations
@@ -10,13 +10,8 @@ SHARED_FLAGS = {
     "global": "-X=user=a --config-opt=user=a --profile=a --config=a --ignore-profile -v --verbose --format=json "
     "--no-headers --color=never --no-pager --no-input -y --yes --timeout=5s",
     "no-confirm": "--no-confirm",
-    "SASL": "--user=a --password=a --sasl-mechanism=SCRAM-SHA-256",
-    "Kafka": "--brokers=a --tls-enabled --tls-truststore=a --tls-cert=a --tls-key=a",
-    "Admin API": "--api-urls=a --hosts=a --admin-url=a --admin-api-tls-enabled --admin-api-tls-truststore=a "
-    "--admin-api-tls-cert=a --admin-api-tls-key=a",
-    "registry": "--skip-context-check",
 }
-"""Flags of many commands, most of them hidden. Recorded facts refer to these sets by name: never change one, add another."""
+"""Documented flags of many commands. Recorded facts refer to these sets by name, so give a new flag a new set."""
 ARGUMENTS_MAX = 3
 
 

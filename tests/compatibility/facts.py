@@ -1,12 +1,14 @@
-"""Represents a release's public interface as facts: (subject, statement) pairs. Later releases may only add facts."""
+"""Represents a release's public interface as facts: (subject, statement) pairs."""
 
 import json
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from pathlib import Path
 
+from tests.compatibility.cluster_versions import PREVIOUS
 from tests.compatibility.program import RELEASES
 
+RECORDING = RELEASES / PREVIOUS
 Fact = tuple[str, str]
 JSON_TYPES = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array", dict: "object"}
 
@@ -74,9 +76,5 @@ def read(path: Path) -> set[Fact]:
 
 
 def released_facts(part: str) -> set[Fact]:
-    """Return the facts that any release recorded for this part of the interface, except its documented exceptions."""
-    facts = set()
-    for path in RELEASES.glob(f"*/{part}.txt"):
-        exceptions = path.with_name("exceptions.txt")
-        facts |= read(path) - (read(exceptions) if exceptions.exists() else set())
-    return facts
+    """Return the facts that the previous release recorded for this part of the interface, without its exceptions."""
+    return read(RECORDING / f"{part}.txt") - read(RECORDING / "exceptions.txt")

@@ -81,15 +81,14 @@ class Program:
         print(json.dumps(request), file=self._adapter.stdin, flush=True)
         return json.loads(self._adapter.stdout.readline())
 
-    def _run(self, lines, stdin="", merged=False):
-        response = self._call_adapter(lines=lines, stdin=stdin, merged=merged)
+    def _run(self, lines, stdin=""):
+        response = self._call_adapter(lines=lines, stdin=stdin)
         finished = len(response["statuses"])
         assert finished == len(lines), f"rpk {lines[finished]} crashed or hung: {response['stderr'][-2000:]}"
         return response
 
-    def run(self, *args: str, stdin: str = "", merged: bool = False) -> Result:
-        """Run a command. With `merged`, stderr goes to stdout, as after `2>&1`."""
-        response = self._run([args], stdin, merged)
+    def run(self, *args: str, stdin: str = "") -> Result:
+        response = self._run([args], stdin)
         return Result(response["statuses"][0], response["stdout"], response["stderr"])
 
     def json(self, *args: str):

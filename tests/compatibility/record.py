@@ -8,6 +8,7 @@ import tempfile
 from pathlib import Path
 
 from tests.compatibility import behavior, commands, host_files, python_api, session, settings, stored_writer
+from tests.compatibility.documented import UserDocs
 from tests.compatibility.facts import Facts, as_text
 from tests.compatibility.program import RELEASES, Program
 from tools.data_directory import pack
@@ -16,7 +17,7 @@ SESSIONS = 3
 """Number of runs of the session and of the behavior scripts. Facts that some run lacks depend on timing."""
 
 
-def observed(observe, checkout: Path) -> Facts:
+def observed(observe, checkout: Path):
     with tempfile.TemporaryDirectory() as home, Program(Path(home), checkout) as program:
         return observe(program)
 
@@ -35,8 +36,8 @@ def record_surface(part: str, checkout: Path, directory: Path) -> None:
     facts = seen.intersection(*(run.all_facts for run in runs))
     if part == "behavior" and facts != seen:
         raise SystemExit(f"These results differ between runs:\n{as_text(seen - facts)}")
-    if facts:
-        (directory / f"{part}.txt").write_text(as_text(facts), encoding="utf-8")
+    facts = observed(UserDocs, checkout).limit(part, facts)
+    (directory / f"{part}.txt").write_text(as_text(facts), encoding="utf-8")
     print(f"{part}: {len(facts)} facts")
 
 

@@ -1,4 +1,4 @@
-"""Scripts that worked with an earlier release have the same results."""
+"""Scripts that worked with the previous release have the same results."""
 
 from pathlib import Path
 
@@ -22,7 +22,7 @@ def outcomes(tmp_path_factory):
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_script_has_its_released_results(outcomes, name):
     released = {statement for script, statement in released_facts("behavior") if script == name}
-    assert released, "no release has recorded this script"
+    assert released, "this script is not recorded"
     corrected = {statement for script, statement in CORRECTED if script == name}
     actual, stderr = outcomes[name].statements(), outcomes[name].result.stderr
     assert released | corrected == set(actual), "\n".join([SCRIPTS[name], *actual, stderr])

@@ -1,9 +1,10 @@
-"""Every command, flag, setting, route and Python name of an earlier release still exists."""
+"""Every documented command, flag, setting, route and Python name of the previous release still exists."""
 
 import pytest
 
 from tests.compatibility import commands, python_api, session, settings
-from tests.compatibility.facts import Facts, as_text, read, released_facts
+from tests.compatibility.documented import UserDocs
+from tests.compatibility.facts import RECORDING, Facts, as_text, read, released_facts
 from tests.compatibility.program import RELEASES, Program
 
 pytestmark = pytest.mark.timeout(600)
@@ -17,10 +18,11 @@ def program(tmp_path):
 
 def assert_kept(part, facts, notes=()):
     required_facts = released_facts(part)
-    assert required_facts, f"no release has recorded {part}"
+    assert required_facts, f"{part} is not recorded"
     if lost := required_facts - facts.all_facts:
         pytest.fail(
-            "\n".join(["A release offered this, and it is gone:", as_text(lost), *notes]), pytrace=False
+            "\n".join(["The previous release offered this, and it is gone:", as_text(lost), *notes]),
+            pytrace=False,
         )
 
 
@@ -48,9 +50,29 @@ def test_output_exit_codes_routes_and_metrics(program):
 
 
 def test_every_exception_names_a_recorded_fact():
-    for path in RELEASES.glob("*/exceptions.txt"):
-        recorded = set().union(*(read(each) for each in path.parent.glob("*.txt") if each != path))
-        assert read(path) <= recorded
+    recorded = set().union(*(read(each) for each in RECORDING.glob("*.txt") if each.stem != "exceptions"))
+    assert read(RECORDING / "exceptions.txt") <= recorded
+
+
+def test_only_the_previous_release_has_an_interface_recording():
+    assert {path.parent for path in RELEASES.glob("*/*.txt")} == {RECORDING}
+
+
+@pytest.mark.integration
+def test_a_recording_keeps_only_documented_names(program):
+    docs = UserDocs(program)
+    for part, subject, documented, other in [
+        ("commands", "rpk topic list", "--detailed is a switch", "--unheard-of is a switch"),
+        ("commands", "rpk topic list", "declares the field replicas", "declares the field unheard_of"),
+        ("python", "rpk.pytest_plugin", "fixture kafka_broker has session scope", "marker unheard_of"),
+        ("settings", "redpanda.yaml", "redpanda.data_directory", "redpanda.unheard_of"),
+        ("session", "admin GET /v1/brokers/0", ".node_id integer", ".unheard_of integer"),
+    ]:
+        assert docs.limit(part, [(subject, documented), (subject, other)]) == {(subject, documented)}
+    assert docs.limit("commands", [("rpk g", "exists"), ("rpk __complete", "exists")]) == {
+        ("rpk g", "exists")
+    }
+    assert not docs.limit("session", [("admin GET /v1/unheard_of", "status 200")])
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import pytest
 from engine.controller.tables.versions import BASELINE, SUPPORTED
 from engine.model.topic_properties import TOPIC_PROPERTIES
 from tests.compatibility.cluster_versions import FORMATS
-from tests.compatibility.facts import RELEASES, read
+from tests.compatibility.facts import released_facts
 
 
 def test_every_config_has_a_supported_version():
@@ -15,17 +15,14 @@ def test_every_config_has_a_supported_version():
             assert row.since < row.earlier_minimum.before_version <= SUPPORTED.latest, name
 
 
-def settable(commit):
-    path = RELEASES / commit / "settings.txt"
-    facts = read(path) if path.exists() else ()
-    return {name for subject, name in facts if subject == "topic configs that can be set"}
-
-
 def test_versions_agree_with_the_newest_recorded_release():
     """A new row that copies `since` from its neighbour would reach brokers that cannot parse it."""
-    version = max(version for version, (commit, _) in FORMATS.items() if settable(commit))
+    version = max(FORMATS)
+    settable = {
+        name for subject, name in released_facts("settings") if subject == "topic configs that can be set"
+    }
     declared = {name for name, row in TOPIC_PROPERTIES.items() if row.since <= version}
-    assert declared == settable(FORMATS[version][0]), f"a new config needs a `since` above {version}"
+    assert declared == settable, f"a new config needs a `since` above {version}"
 
 
 @pytest.mark.parametrize(
