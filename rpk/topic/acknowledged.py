@@ -91,7 +91,10 @@ class DeliveryReports:
         compression: str,
         settings: Settings,
         diagnosis: Diagnosis | None = None,
+        outlasts_reader: bool = False,
     ) -> None:
+        """outlasts_reader: a closed pipe only ends the printing, and is no `output_error`."""
+        self._outlasts_reader = outlasts_reader
         self._diagnosis = diagnosis
         self._producer = producer
         self._render = render
@@ -139,7 +142,10 @@ class DeliveryReports:
             try:
                 self._write(self._render(records))
             except (BrokenPipeError, RpkError) as error:
-                self.output_error = error
+                if self._outlasts_reader and isinstance(error, BrokenPipeError):
+                    self._render = None
+                else:
+                    self.output_error = error
 
     def _record_failed_deliveries(self, failures: list[tuple[Origin, Message]]) -> None:
         """Count failed deliveries; the records that caused the rejection of a batch are reported first."""

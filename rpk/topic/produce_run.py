@@ -50,7 +50,9 @@ def _checked_topic(plan: Plan, name: str) -> Topic:
     return topic
 
 
-def _session(run: Run, plan: Plan, producer: RecordProducer) -> tuple[ProduceSession, DeliveryReports]:
+def _session(
+    run: Run, plan: Plan, producer: RecordProducer, source: InputStream
+) -> tuple[ProduceSession, DeliveryReports]:
     diagnosis = Diagnosis(run, plan.options)
     acks = DeliveryReports(
         producer,
@@ -61,6 +63,7 @@ def _session(run: Run, plan: Plan, producer: RecordProducer) -> tuple[ProduceSes
         compression=plan.options.compression,
         diagnosis=diagnosis,
         settings=run.settings,
+        outlasts_reader=source.is_file,  # a pipe may never end
     )
     retention, check_topic = RetentionCheck(diagnosis.limits, run.out), partial(_checked_topic, plan)
     return ProduceSession(
@@ -84,7 +87,7 @@ def _produce(run: Run, plan: Plan, producer: RecordProducer, interrupt: Interrup
         out.notice(
             "Reading records from the terminal. Press Ctrl-D on an empty line to finish, or Ctrl-C to cancel."
         )
-    session, acks = _session(run, plan, producer)
+    session, acks = _session(run, plan, producer, source)
     acks_visible = plan.formatter is not None and not goes_to_a_file(out.stdout)
     shows_progress = is_terminal(out.stderr) and not source.is_terminal and not acks_visible
 

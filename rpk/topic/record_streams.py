@@ -38,16 +38,17 @@ class InputStream:
         self._buffer = stream.buffer
         self._wake_fd = wake_fd
         self.fd = -1
-        self._is_file = True
+        self.is_file = True
+        """Whether the input is a regular file, which has an end."""
         self.is_terminal = False
         self._size_bytes = self._read_bytes = 0
         with contextlib.suppress(OSError, ValueError):
             # A stream without a descriptor is read like a file: it never waits.
             self.fd = stream.fileno()
-            self._is_file = stat.S_ISREG(os.fstat(self.fd).st_mode)
+            self.is_file = stat.S_ISREG(os.fstat(self.fd).st_mode)
             self.is_terminal = os.isatty(self.fd)
             _widen_pipe(self.fd)
-            if self._is_file:
+            if self.is_file:
                 self._size_bytes = os.fstat(self.fd).st_size - os.lseek(self.fd, 0, os.SEEK_CUR)
 
     @property
@@ -60,7 +61,7 @@ class InputStream:
 
         Raises OperationFailed for a line that the terminal may have truncated.
         """
-        if not self._is_file:
+        if not self.is_file:
             ready, _, _ = select.select([self.fd, self._wake_fd], [], [], wait_s)
             if self.fd not in ready:
                 return None

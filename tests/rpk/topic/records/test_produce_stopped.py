@@ -23,31 +23,33 @@ def closed_pipe():
 
 @pytest.mark.parametrize("flags", [(), ("--transactional-id", "stopped")])
 @pytest.mark.parametrize(("sink", "status"), [(closed_pipe, 141), (lambda: open("/dev/full", "wb"), 1)])  # noqa: SIM115
-def test_a_lost_stdout_ends_the_load_with_its_count(rpk, new_topic, tmp_path, sink, status, flags):
-    topic, source = new_topic(), tmp_path / "input"
-    source.write_text("".join(f"{number}\n" for number in range(500_000)))
+def test_a_lost_stdout_ends_an_endless_load_with_its_count(rpk, new_topic, sink, status, flags):
+    topic = new_topic()
     with (
-        source.open() as stdin,
+        subprocess.Popen(["yes"], stdout=subprocess.PIPE) as source,
         sink() as stdout,
-        rpk.start("produce", topic, *flags, stdin=stdin, stdout=stdout) as process,
+        rpk.start("produce", topic, *flags, stdin=source.stdout, stdout=stdout) as process,
     ):
         stderr = process.communicate(timeout=WAIT_SECONDS_MAX)[1]
     assert process.returncode == status
     read, acked, failed, _ = (int(each or 0) for each in SUMMARY.search(stderr).groups())
-    assert 0 < acked <= len(rpk.consume(topic, "-f", r"\n")) <= acked + failed == read < 500_000
+    stored = rpk.consume(topic, "--read-committed=false", "-f", r"\n")
+    assert 0 < acked <= len(stored) <= acked + failed == read
     assert (b"the transaction was aborted" in stderr) == bool(flags)
     assert (rpk.consume(topic, "--read-committed", "-f", r"\n") == b"") == bool(flags)
 
 
-def test_a_complete_load_into_a_closed_pipe_stays_silent(rpk, new_topic, tmp_path):
+@pytest.mark.parametrize("flags", [(), ("--transactional-id", "whole")])
+def test_a_file_is_loaded_whole_although_nobody_reads_the_acknowledgements(rpk, new_topic, tmp_path, flags):
     topic, source = new_topic(), tmp_path / "input"
-    source.write_text("without a line end, so that it is sent at the end of the input")
+    source.write_text("".join(f"{number}\n" for number in range(100_000)))
     with (
         source.open() as stdin,
         closed_pipe() as stdout,
-        rpk.start("produce", topic, stdin=stdin, stdout=stdout) as process,
+        rpk.start("produce", topic, *flags, stdin=stdin, stdout=stdout) as process,
     ):
-        assert (process.communicate(timeout=WAIT_SECONDS_MAX)[1], process.returncode) == (b"", 141)
+        assert (process.communicate(timeout=WAIT_SECONDS_MAX)[1], process.returncode) == (b"", 0)
+    assert rpk.consume(topic, "--read-committed", "-f", "value") == source.read_bytes()
 
 
 def test_a_second_signal_prints_the_count_before_it_exits(rpk, tmp_path, request):
