@@ -20,7 +20,6 @@ from rpk.topic.acknowledged import FAILURES_SHOWN_MAX, over_client_limit
 from rpk.topic.collector import infrequent_gc
 from rpk.topic.interrupt import Interrupt
 from rpk.topic.produce_limits import BATCH_HEADER_BYTES, READ_REPLICA, TopicLimits
-from rpk.topic.produce_retention import RetentionCheck
 from rpk.topic.produce_session import RecordDefaults, with_record_number
 from rpk.topic.record_streams import InputStream
 from rpk.topic.selection import select_partitions
@@ -29,6 +28,7 @@ if TYPE_CHECKING:
     from rpk.client.kafka.model import Topic
     from rpk.config.run import Run
     from rpk.out.records.incoming import InputRecord, Reader
+    from rpk.topic.produce_retention import RetentionCheck
 
 _BATCH_RECORDS_MAX = 10_000
 """librdkafka's batch.num.messages."""
@@ -47,7 +47,12 @@ class DryRun:
     """Reads the whole input, and reports the records that a real run would not produce."""
 
     def __init__(
-        self, run: Run, options: ProducerOptions, defaults: RecordDefaults, find_topic: Callable[[str], Topic]
+        self,
+        run: Run,
+        options: ProducerOptions,
+        defaults: RecordDefaults,
+        find_topic: Callable[[str], Topic],
+        retention: RetentionCheck,
     ) -> None:
         self._run = run
         self._options = options
@@ -55,7 +60,7 @@ class DryRun:
         self._find_topic = find_topic
         self._topics: dict[str, tuple[Topic, TopicLimits]] = {}
         self._batches: dict[tuple[str, int], _Batch] = {}
-        self._retention = RetentionCheck(lambda name: self._topic(name)[1], run.out)
+        self._retention = retention
         self._read = 0
         self._rejected = 0
         self._first_failure: RpkError | None = None
@@ -70,7 +75,9 @@ class DryRun:
                 chunk = source.read(None)
                 if chunk is None:
                     continue
-                for record in reader.feed(chunk) if chunk else reader.finish():
+                records = reader.feed(chunk) if chunk else reader.finish()
+                self._retention.check(records, self._read + 1)
+                for record in records:
                     self._read += 1
                     self._check_record(record)
                 self._check_batches()  # at every chunk, which bounds the memory
@@ -100,7 +107,6 @@ class DryRun:
         except RpkError as error:
             with_record_number(error, self._read)
             raise
-        self._retention.check(name, record.get("timestamp", -1), self._read)
         size_bytes, client_limit = record_bytes(record), self._options.record_bytes_max
         if (
             size_bytes > client_limit and record.get("timestamp") != 0

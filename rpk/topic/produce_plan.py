@@ -32,7 +32,10 @@ TRANSACTIONAL_ID_BYTES_MAX = 0x7FFF
 
 
 class Plan(NamedTuple):
-    """A validated command line. `formatter` prints the acknowledgements, if they are wanted."""
+    """A validated command line. `formatter` prints the acknowledgements, if they are wanted.
+
+    `preview` is a second reader, for a format with timestamps.
+    """
 
     reader: Reader
     formatter: Formatter | None
@@ -40,6 +43,8 @@ class Plan(NamedTuple):
     topics: TopicCheck
     options: ProducerOptions
     dry_run: bool
+    format: str
+    preview: Reader | None
 
 
 def plan(run: Run, flags: ProduceFlags) -> Plan:
@@ -63,7 +68,9 @@ def plan(run: Run, flags: ProduceFlags) -> Plan:
         raise UsageError("missing topic", hint=hint)
     if any((flags.schema_id, flags.schema_key_id, flags.schema_type, flags.schema_key_type)):
         reader, defaults = _with_schemas(run, flags, reader, defaults)
-    return Plan(reader, formatter, defaults, topics, _producer_options(run, flags, formatter), flags.dry_run)
+    preview = _reader(run, flags, topics) if "timestamp" in reader.fields else None
+    options = _producer_options(run, flags, formatter)
+    return Plan(reader, formatter, defaults, topics, options, flags.dry_run, flags.format, preview)
 
 
 def _check_flags(run: Run, flags: ProduceFlags) -> None:
@@ -153,12 +160,11 @@ def _with_schemas(
         values = values and values._replace(to_row=json.loads, decimal_marks=set())
         if keys and (key_column := flags.key_column):
             keys = keys._replace(to_row=lambda cell: {key_column: cell.decode()})
-    topic_override = defaults.topic if defaults.topic_wins else None
     reader = encoding_reader(
         run,
         reader,
         (values, keys),
-        lambda record: topic_override or record.get("topic") or defaults.topic,
+        defaults.topic_of,
         defaults.key,
         empty_is_null=defaults.empty_is_null,
     )

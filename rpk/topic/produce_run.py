@@ -34,13 +34,16 @@ def execute(run: Run, plan: Plan) -> None:
     producer = None if plan.dry_run else RecordProducer(run, plan.options)
     if plan.defaults.topic is not None:
         _checked_topic(plan, plan.defaults.topic)
+    retention = RetentionCheck(run, plan.defaults, plan.topics)
     if producer is None:
         from rpk.topic.produce_dry_run import DryRun
 
-        DryRun(run, plan.options, plan.defaults, partial(_checked_topic, plan)).check(plan.reader)
-    else:
-        with Interrupt() as interrupt:
-            _produce(run, plan, producer, interrupt)
+        DryRun(run, plan.options, plan.defaults, partial(_checked_topic, plan), retention).check(plan.reader)
+        return
+    if plan.preview is not None and (source := InputStream(run.out.stdin, -1)).is_file and source.fd >= 0:
+        retention.check_file(source, plan.preview, plan.format)
+    with Interrupt() as interrupt:
+        _produce(run, plan, producer, retention, interrupt)
 
 
 def _checked_topic(plan: Plan, name: str) -> Topic:
@@ -51,7 +54,7 @@ def _checked_topic(plan: Plan, name: str) -> Topic:
 
 
 def _session(
-    run: Run, plan: Plan, producer: RecordProducer, source: InputStream
+    run: Run, plan: Plan, producer: RecordProducer, source: InputStream, retention: RetentionCheck
 ) -> tuple[ProduceSession, DeliveryReports]:
     diagnosis = Diagnosis(run, plan.options)
     acks = DeliveryReports(
@@ -65,7 +68,7 @@ def _session(
         settings=run.settings,
         outlasts_reader=source.is_file,  # a pipe may never end
     )
-    retention, check_topic = RetentionCheck(diagnosis.limits, run.out), partial(_checked_topic, plan)
+    check_topic = partial(_checked_topic, plan)
     return ProduceSession(
         plan.reader, producer, acks, plan.defaults, check_topic, StallDetector(run), retention
     ), acks
@@ -79,7 +82,9 @@ def _show_progress(
         progress.update(through, share=None if read is None else read * through / max(acks.read, 1))
 
 
-def _produce(run: Run, plan: Plan, producer: RecordProducer, interrupt: Interrupt) -> None:
+def _produce(
+    run: Run, plan: Plan, producer: RecordProducer, retention: RetentionCheck, interrupt: Interrupt
+) -> None:
     out, source = run.out, InputStream(run.out.stdin, interrupt.wake_fd)
     producer.begin(run.timeout_s(TRANSACTION_STEP_S), plan.defaults.topic)
     if source.is_terminal:
@@ -87,7 +92,7 @@ def _produce(run: Run, plan: Plan, producer: RecordProducer, interrupt: Interrup
         out.notice(
             "Reading records from the terminal. Press Ctrl-D on an empty line to finish, or Ctrl-C to cancel."
         )
-    session, acks = _session(run, plan, producer, source)
+    session, acks = _session(run, plan, producer, source, retention)
     acks_visible = plan.formatter is not None and not goes_to_a_file(out.stdout)
     shows_progress = is_terminal(out.stderr) and not source.is_terminal and not acks_visible
 

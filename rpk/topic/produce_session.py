@@ -35,9 +35,13 @@ class RecordDefaults(NamedTuple):
     headers: tuple[tuple[str, bytes | None], ...] = ()
     empty_is_null: bool = False
 
+    def topic_of(self, record: InputRecord) -> str | None:
+        """Return the topic to which a record goes."""
+        return (self.topic if self.topic_wins else None) or record.get("topic") or self.topic
+
     def complete(self, record: InputRecord) -> tuple[str, OutgoingRecord]:
         """Apply the defaults in place, and return the record with its topic. Raises OperationFailed without one."""
-        topic = (self.topic if self.topic_wins else None) or record.get("topic") or self.topic
+        topic = self.topic_of(record)
         if topic is None:
             raise OperationFailed("the record has no topic, and none was given on the command line")
         outgoing = cast("OutgoingRecord", record)
@@ -166,6 +170,7 @@ class ProduceSession:
             self._acks.record_unsent(error, topic, first + at, records[at])
 
     def _send_each(self, records: list[InputRecord]) -> None:
+        self._retention.check(records, self._acks.read + 1)
         for record in records:
             number = self._acks.read + 1
             try:
@@ -173,8 +178,6 @@ class ProduceSession:
                 if topic not in self._checked:
                     self._check_topic(topic)
                     self._checked.add(topic)
-                if "timestamp" in outgoing:
-                    self._retention.check(topic, outgoing["timestamp"], number)
                 refused: Any = self._producer.send(topic, outgoing, number)
             except RpkError as error:
                 with_record_number(error, number)

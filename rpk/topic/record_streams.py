@@ -72,6 +72,13 @@ class InputStream:
         self._read_bytes += len(chunk)
         return chunk
 
+    def preview(self) -> Iterator[bytes]:
+        """Yield the rest of a regular file without consuming it."""
+        at = os.lseek(self.fd, 0, os.SEEK_CUR)
+        while chunk := os.pread(self.fd, CHUNK_BYTES, at):
+            yield chunk
+            at += len(chunk)
+
     def _read_line(self) -> bytes:
         import termios
 

@@ -14,7 +14,6 @@ from tests.support.brokers.broker import BrokerProcess
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(120)]
 
 FORMATS = ("text", "wide", "json", "yaml")
-RECORDS = "".join(f"{int(time.time() * 1000) + number} k{number} value-{number}\n" for number in range(10))
 """Records with current timestamps, because the topic's retention is one hour."""
 
 # Golden file → command lines, run in this order. `*` stands for the four formats, one after the other.
@@ -308,7 +307,8 @@ def records_and_a_group() -> None:
     of the test process.
     """
     produce = [RPK, "topic", "produce", "orders", "-p", "0", "-f", "%d %k %v\n", "-o", "", "-z", "none"]
-    subprocess.run(produce, input=RECORDS.encode(), check=True, timeout=30)
+    records = "".join(f"{int(time.time() * 1000) + number} k{number} value-{number}\n" for number in range(10))
+    subprocess.run(produce, input=records.encode(), check=True, timeout=30)
     consume = [RPK, "topic", "consume", "orders", "-g", "billing", "-n", "3", "-f", ""]
     subprocess.run(consume, check=True, timeout=30)
 

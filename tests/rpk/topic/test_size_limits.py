@@ -51,6 +51,7 @@ def test_copy_above_the_request_limit(invoke, broker, monkeypatch):
 
 def test_record_that_bypasses_librdkafka_above_the_request_limit(invoke, broker):
     flags = ("-z", "none", "-f", r"%d %v\n", "--delivery-timeout", "2s", "--timeout", "2s")
+    assert invoke("topic", "alter-config", "t", "--set", "retention.ms=-1").status == 0
     result = invoke("topic", "produce", "t", *flags, stdin="0 " + "x" * 60_000 + "\n")
     assert result.status == 1
     assert "disconnects above 50000 (kafka_request_max_bytes" in unwrapped(result), result.stderr

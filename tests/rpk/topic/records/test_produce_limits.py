@@ -25,7 +25,7 @@ LINES = b"\n".join(NOISE[at : at + 400] for at in range(0, len(NOISE), 400))
         (SMALL, [], b"a\n" + NOISE + b"\nc\n", 2, "max.message.bytes is 5000"),
         (SMALL, [], LINES, 1, "--max-message-bytes 5000"),
         (["cleanup.policy=compact"], ["-f", "json"], b'{"key":"k"}{"value":"v"}', 2, "has no key"),
-        (["message.timestamp.after.max.ms=60000"], ["-f", r"%d %v\n"], b"1 a\n9000000000000 b\n", 2, "is 60000"),
+        (["message.timestamp.after.max.ms=60000", "retention.ms=-1"], ["-f", r"%d %v\n"], b"1 a\n9000000000000 b\n", 2, "is 60000"),
         ([], ["-f", r"%p %v\n"], b"0 a\n7 b\n", 2, "partition"),
         ([], ["-f", "json"], b'{}{"headers":[{"key":"a\\u0000"}]}', 2, "null character"),
     ],
@@ -80,22 +80,49 @@ def test_rejection_in_a_bulk_load_names_the_range_of_records(rpk):
 
 
 @pytest.mark.parametrize(
-    ("config", "warnings"),
+    ("config", "status"),
     [
         ("retention.ms=3600000", 1),
+        ("retention.ms=86400000", 0),
         ("retention.ms=-1", 0),
         ("cleanup.policy=compact", 0),
         ("message.timestamp.type=LogAppendTime", 0),
     ],
 )
-def test_records_that_retention_will_delete_get_one_warning(rpk, new_topic, config, warnings):
+def test_records_that_retention_would_delete_are_refused(rpk, new_topic, config, status):
     topic, now_ms = new_topic(), int(time.time() * 1000)
     rpk("alter-config", topic, "--set", "retention.ms=3600000")
     rpk("alter-config", topic, "--set", config)
     data = "".join(f"{now_ms - minutes * 60_000} k v\n" for minutes in (0, 10, 120, 180)).encode()
     for mode in (["--dry-run"], []):
-        _, stderr = rpk.produce(topic, data, "-f", r"%d %k %v\n", *mode)
-        assert stderr.count("retention.ms of") == stderr.count("record 3 is older") == warnings
+        _, stderr = rpk.produce(topic, data, "-f", r"%d %k %v\n", *mode, status=status)
+        assert ("would delete record 3 " in stderr, "warning" in stderr) == (bool(status), False)
+    assert len(rpk.items(topic)) == (0 if status else 4)
+
+
+@pytest.mark.parametrize(
+    ("format", "line", "encoding"),
+    [
+        ("json", '{"value": "v", "timestamp": %d}\n', "utf-8"),
+        ("json", '{"value": "v", "timestamp": %d}\n', "utf-16"),
+        ("kcat", '{"payload":"v","ts":%d}\n', "utf-8"),
+        (r"%d %v\n", "%d v\n", "utf-8"),
+    ],
+)
+def test_a_file_with_an_expired_record_at_its_end_is_refused_whole(
+    rpk, new_topic, tmp_path, format, line, encoding
+):
+    topic, now_ms, path = new_topic(), int(time.time() * 1000), tmp_path / "backup"
+    path.write_text(line % now_ms * 10_000 + line % (now_ms - 7_200_000), encoding=encoding)
+    for retention, status, count in (("1h", 1, 0), ("3h", 0, 10_001)):
+        rpk("alter-config", topic, "--set", f"retention.ms={retention}")
+        with (
+            path.open() as stdin,
+            rpk.start("produce", topic, "-f", format, "-o", "", stdin=stdin) as process,
+        ):
+            stderr = process.communicate(timeout=60)[1]
+        assert (process.returncode, b"would delete record 10001 " in stderr) == (status, bool(status))
+        assert len(rpk.consume(topic, "-f", r"\n")) == count
 
 
 def test_largest_record_of_a_default_topic_is_accepted_among_others(rpk, new_topic):
