@@ -86,6 +86,8 @@ class DryRun:
             interrupt.end()
         if reader.error is not None:
             raise reader.error
+        if not self._read:
+            self._defaults.check_empty_input(reader)
         if first := self._first_failure:
             raise OperationFailed(
                 f"dry run: {self._rejected} of {self._read} records would not be produced",

@@ -123,10 +123,8 @@ def _produce(
         out.notice(f"{acks.acked} records produced in {time.monotonic() - started_s:.1f}s")
     if acks.output_error is not None:
         raise acks.output_error
-    if keep and not acks.read and plan.defaults.empty_is_null and plan.defaults.key is not None:
-        out.warning(
-            "the input is empty, so no tombstone was produced; pipe an empty line from echo to the command"
-        )
+    if keep and not acks.read:
+        plan.defaults.check_empty_input(plan.reader)
     interrupt.end()
     if error is not None:
         out.notice(acks.summary if acks.read else "no records were produced")

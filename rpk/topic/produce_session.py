@@ -55,6 +55,15 @@ class RecordDefaults(NamedTuple):
             outgoing["headers"] = [*self.headers, *outgoing.get("headers", ())]
         return topic, outgoing
 
+    def check_empty_input(self, reader: Reader) -> None:
+        """Raise OperationFailed if the flags name a key to delete, which takes an empty line."""
+        if self.empty_is_null and self.key is not None and reader.fields == {"value"}:
+            raise OperationFailed(
+                "no tombstone was produced",
+                cause="the input is empty, and each record takes a line",
+                hint="pipe an empty line to the command, as in echo | rpk topic produce TOPIC -k KEY -Z",
+            )
+
 
 def with_record_number(error: RpkError, number: int) -> None:
     """Prefix the error's message with the record that caused it."""

@@ -54,7 +54,8 @@ def test_the_tombstone_is_written(rpk, new_topic, example):
     assert [(each["key"], "value" in each) for each in rpk.items(topic)] == [("user-1", False)]
 
 
-def test_a_tombstone_without_input_warns(rpk, new_topic):
-    command = [rpk.forked_program, "topic", "produce", new_topic(), "-k", "user-1", "-Z"]
-    done = subprocess.run(command, input=b"", env=rpk.environment, capture_output=True, timeout=60)
-    assert (done.returncode, b"no tombstone was produced" in done.stderr) == (0, True)
+@pytest.mark.parametrize("flags", [(), ("--dry-run",)])
+def test_a_tombstone_without_input_fails(rpk, new_topic, flags):
+    topic = new_topic()
+    assert "echo |" in rpk.produce(topic, b"", "-k", "user-1", "-Z", *flags, status=1)[1]
+    rpk.produce(topic, b"", "-k", "default", "-Z", "-f", "json", *flags)
