@@ -19,7 +19,7 @@ from rpk.out.errors import OperationFailed, RpkError
 from rpk.topic.acknowledged import FAILURES_SHOWN_MAX, over_client_limit
 from rpk.topic.collector import infrequent_gc
 from rpk.topic.interrupt import Interrupt
-from rpk.topic.produce_limits import BATCH_HEADER_BYTES, READ_REPLICA, TopicLimits
+from rpk.topic.produce_limits import BATCH_HEADER_BYTES, TopicLimits
 from rpk.topic.produce_session import RecordDefaults, with_record_number
 from rpk.topic.record_streams import InputStream
 from rpk.topic.selection import select_partitions
@@ -145,9 +145,7 @@ class DryRun:
                 limits = TopicLimits.describe(client, name, self._options.compression)
                 refusal = limits.refusal(client)
             if refusal is not None:
-                if refusal.name != READ_REPLICA:
-                    raise refusal
-                self._run.out.warning(f"{refusal.message}: {refusal.cause}")
+                raise refusal
             if limits.unchecked:
                 self._run.out.warning(f"the limits of topic {name} are not checked: {limits.unchecked}")
             if limits.validates_schemas:

@@ -22,8 +22,6 @@ if TYPE_CHECKING:
     from rpk.client.records.producer import OutgoingRecord
 
 BATCH_HEADER_BYTES = 61
-READ_REPLICA = "READ_REPLICA"
-"""The name of the error for a destination that is a read replica."""
 _UNLIMITED = (1 << 63) - 1
 
 
@@ -84,7 +82,10 @@ class TopicLimits:
             return error
         if self.configs.get("redpanda.remote.readreplica"):
             return OperationFailed(
-                action, cause="it is a read replica", hint="produce to the source cluster", name=READ_REPLICA
+                action,
+                cause="it is a read replica",
+                hint="produce to the source cluster",
+                name="READ_REPLICA",
             )
         return None
 

@@ -30,6 +30,8 @@ def test_a_recreated_source_raises_a_condition(tmp_path, invoke, home, purges):
     ):
         assert succeeds(source, create)
         wait_until(lambda: succeeds(replica, f"create orders -c redpanda.remote.readreplica=file://{bucket}"))
+        dry_run = invoke("topic", "produce", "orders", "--dry-run", "-X", f"brokers={replica.bootstrap}")
+        assert (dry_run.status, "it is a read replica" in dry_run.stderr) == (1, True), dry_run.stderr
         assert succeeds(source, "delete orders")
         assert succeeds(source, create)
         wait_until(
