@@ -101,16 +101,18 @@ class ProduceFlags:
     schema_id: Annotated[
         str | None,
         Option("--schema-id", help="Schema ID for values, or 'topic' for the topic's latest schema."),
+        VERBATIM,
     ] = None
     schema_key_id: Annotated[
         str | None,
         Option("--schema-key-id", help="Schema ID for keys, or 'topic' for the topic's latest schema."),
+        VERBATIM,
     ] = None
-    schema_type: Annotated[str | None, Option("--schema-type", help="Protobuf message name for values.")] = (
-        None
-    )
+    schema_type: Annotated[
+        str | None, Option("--schema-type", help="Protobuf message name for values."), VERBATIM
+    ] = None
     schema_key_type: Annotated[
-        str | None, Option("--schema-key-type", help="Protobuf message name for keys.")
+        str | None, Option("--schema-key-type", help="Protobuf message name for keys."), VERBATIM
     ] = None
     num: Annotated[int | None, Option("-n", "--num", hidden=True)] = None
     jvm_partitioner: Annotated[bool, Option("-j", "--jvm-partitioner", hidden=True)] = False

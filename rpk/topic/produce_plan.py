@@ -82,6 +82,15 @@ def _check_flags(run: Run, flags: ProduceFlags) -> None:
     for flag, value in deprecated.items():
         if value is not None:
             run.out.warning(f"{flag} is deprecated and has no effect")
+    schema_flags = {
+        "--schema-id": flags.schema_id,
+        "--schema-key-id": flags.schema_key_id,
+        "--schema-type": flags.schema_type,
+        "--schema-key-type": flags.schema_key_type,
+    }
+    for flag, text in schema_flags.items():
+        if text == "" and not run.out.compatible:
+            raise UsageError(f"{flag} is empty", hint="check for an unset variable, or omit the flag")
     if flags.compression not in COMPRESSIONS:
         raise UsageError(
             f"unknown --compression {flags.compression}", hint=f"use one of {', '.join(COMPRESSIONS)}"

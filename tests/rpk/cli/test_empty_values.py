@@ -102,7 +102,6 @@ def test_a_deletion_refuses_an_empty_filter(parse, monkeypatch, line, value):
         "topic consume orders -g",
         "topic consume orders --exec cat --profile",
         "cluster loggers set",
-        "topic produce orders --schema-id",
         "registry mode set --mode READONLY orders-value",
         "cluster config force-reset name --cache-file",
         "redpanda tune all --dry-run --nic",

@@ -200,6 +200,7 @@ def test_dry_run_produces_nothing(rpk, new_topic):
     [
         ["-f", "%q"], ["-f", ""], ["-o", "%h"], ["-f", "yaml"], ["-o", "json"], ["-z", "brotli"], ["--acks", "2"], ["-p", "-2"], ["-H", "nothing"],
         ["--delivery-timeout", "10ms"], ["--delivery-timeout", "x"], ["--max-message-bytes", "3"], ["--schema-id", "x"], ["--schema-type", "A"],
+        ["--schema-id", ""], ["--schema-key-id", ""], ["--schema-id", "1", "--schema-type", ""],
         ["--keep-partitions"], ["--keep-partitions", "-f", "json", "-p", "0"],
     ],
 )  # fmt: skip
