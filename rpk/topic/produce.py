@@ -21,7 +21,7 @@ EXAMPLES = (
         "restore a dump made by rpk topic consume",
     ),
     (
-        "rpk topic consume a -o :end --read-committed | rpk topic produce b -f json",
+        "rpk topic consume a -o :end | rpk topic produce b -f json",
         "repartition records by key (rpk topic copy makes an exact copy)",
     ),
     (
@@ -62,11 +62,13 @@ def command(flags: ProduceFlags) -> None:
     A layout consists of literal text, the escapes \t \n \r \\ \xNN, and verbs: %v value, %k key, %t topic, %p
     partition, %d timestamp in milliseconds, %H header count followed by %h{...} headers, %V %K %T sizes. A size
     precedes its field; a field without a size ends at the next literal text. Modifiers go in braces: hex, base64,
-    json and re[...] for text; big32, hex8, ascii and others for numbers.
+    json and re[...] for text; big32, hex8, ascii and others for numbers. A layout that ends with \n reads
+    lines of text, without a byte order mark or the CR of Windows; end it with \x0a to keep every byte.
 
     By default the producer is idempotent, waits for all in-sync replicas, and prints each acknowledgement. If a
     record cannot be read or produced, the exit status is 1, and stderr shows how many records were read,
-    acknowledged and failed. With -f json, a topic on the command line overrides the record's topic.
+    acknowledged and failed. With -f json, a topic on the command line overrides the record's topic. A record whose
+    timestamp is past the topic's retention is refused.
 
     With --schema-id or --schema-key-id, the input is JSON, which is encoded with the schema and prefixed with the
     schema ID. Reading stops at the first record that does not match the schema. Blank lines are skipped, or
