@@ -1,7 +1,6 @@
 """Runs real `produce` and `consume` processes through a scenario, and finds the records that a reader skipped or repeated."""
 
 import contextlib
-import re
 import signal
 import subprocess
 import tempfile
@@ -10,6 +9,7 @@ import time
 from collections import Counter
 
 from tests.chaos.readers.scenario import RECORDS, Scenario
+from tests.chaos.readers.verdict import LAYOUT, Outcome
 from tests.support.brokers.local_cluster import RPK, LocalCluster
 from tests.support.waiting import WAIT_SECONDS_MAX
 
@@ -17,9 +17,6 @@ STALL_S = 1.5
 """A step is taken early once the reader has printed nothing for this long."""
 FOLLOW_S = 45.0
 """A following reader has missed what it does not print within this time after its last record."""
-ORDINARY_STATUSES = (0, 130, 141, 143, -signal.SIGINT, -signal.SIGTERM)
-"""After a signal or a closed pipe, a group must still commit exactly what was read."""
-ADMISSION = re.compile(r"^warning: .*(commit|again|deleted|skip)", re.M)
 
 
 class Command:
@@ -63,11 +60,6 @@ class Command:
                 with self._stderr as file:
                     file.seek(0)
                     self.stderr = file.read()
-
-    @property
-    def has_admitted(self) -> bool:
-        """Whether the command failed, or warned about its records or commits."""
-        return self.process.returncode not in ORDINARY_STATUSES or bool(ADMISSION.search(self.stderr))
 
 
 class History:
@@ -114,22 +106,18 @@ class History:
                 each.stop(signal.SIGTERM)
         for each in self._readers:
             each.end()
-        missed = set() if is_cut_short else due - self._delivered().keys()
+        overdue = due - self._delivered().keys()
         if "group" in self._traits:
             self._consume("range").end()
-            missed |= self._acknowledged(self._producers) - self._delivered().keys()
-        return self._verdict(missed)
-
-    def _verdict(self, missed: set[str]) -> list[str]:
-        delivered = self._delivered()
-        silent = {"skipped": missed, "repeated": {line for line, count in delivered.items() if count > 1}}
-        faults = {} if any(each.has_admitted for each in self._readers) else silent
-        faults["aborted"] = {line for line in delivered if line.startswith("aborted")}
-        faults["crashed"] = {each.stderr for each in self._readers if each.process.returncode == 70}
-        ends = [(each.process.returncode, each.stderr) for each in self._readers]
-        return [
-            f"{kind} {len(lines)}: {sorted(lines)[:5]}; {ends}" for kind, lines in faults.items() if lines
-        ]
+        return Outcome(
+            is_group="group" in self._traits,
+            is_cut_short=is_cut_short,
+            acknowledged=self._acknowledged(self._producers),
+            trimmed=self._trimmed,
+            overdue=overdue,
+            delivered=self._delivered(),
+            ends=[(each.process.returncode, each.stderr) for each in self._readers],
+        ).faults()
 
     def _acknowledged(self, producers: list[Command]) -> set[str]:
         return {line for each in producers for line in each.lines} - self._trimmed
@@ -160,7 +148,7 @@ class History:
         lines = "".join(f"{number}-{index} {number}-{index}\n" for index in range(count))
         topic = self._topics[-1]
         producer = Command(
-            self._cluster, "produce", topic, "-f", r"%k %v\n", "-o", r"%v\n", *flags, stdin=lines
+            self._cluster, "produce", topic, "-f", r"%k %v\n", "-o", LAYOUT, *flags, stdin=lines
         )
         self._producers.append(producer)
         return producer
@@ -177,11 +165,11 @@ class History:
             "exec": ("--exec", "cat && sleep 0.05"),
             "regex": ("--regex",),
             "range": ("-o", ":end"),
-            "transaction": ("--read-committed",),
+            "transaction": (),
         }
         words = [word for trait in dict.fromkeys((*self._traits, *more_traits)) for word in flags[trait]]
         topic = f"{self._name}-.*" if "regex" in self._traits else self._topics[0]
-        self._readers.append(Command(self._cluster, "consume", topic, "-f", r"%v\n", *words))
+        self._readers.append(Command(self._cluster, "consume", topic, "-f", LAYOUT, *words))
         return self._readers[-1]
 
     # ---- steps
@@ -215,14 +203,13 @@ class History:
         self._create(self._topics[-1], 2)
 
     def trim(self) -> None:
-        """Delete the start of a partition. Its records may be read or not, but not twice."""
+        """Delete the start of a partition. A reader that was among its records reads them all, or fails."""
         topic = self._topics[0]
-        rows = self._cluster.rpk("topic", "consume", topic, "-p", "0", "-o", ":end", "-f", r"%o %v\n").stdout
-        if doomed := [row.split() for row in rows.splitlines()][:5]:
-            self._trimmed.update(value for _, value in doomed)
-            self._cluster.rpk(
-                "topic", "trim-prefix", topic, "-p", "0", "-o", str(int(doomed[-1][0]) + 1), "--yes"
-            )
+        rows = self._cluster.rpk("topic", "consume", topic, "-p", "0", "-o", ":end", "-f", LAYOUT).stdout
+        if doomed := rows.splitlines()[:5]:
+            self._trimmed.update(doomed)
+            start = int(doomed[-1].split()[-1]) + 1
+            self._cluster.rpk("topic", "trim-prefix", topic, "-p", "0", "-o", str(start), "--yes")
 
     def join(self) -> None:
         self._consume()

@@ -1,4 +1,4 @@
-"""Each record reaches a reader once, or a command that skipped or repeated it failed or warned."""
+"""No reader skips a record, and only a group that reports a failed commit repeats one."""
 
 import uuid
 
@@ -40,7 +40,7 @@ def faults_of(scenario, directory, **variables):
 
 @pytest.mark.chaos
 @pytest.mark.parametrize("seed", seeds(6, soak=500))
-def test_no_reader_skips_or_repeats_a_record_silently(seed, tmp_path):
+def test_no_reader_skips_a_record_or_repeats_one_silently(seed, tmp_path):
     scenario = draw(seed)
     assert faults_of(scenario, tmp_path) == [], scenario
 
