@@ -52,6 +52,7 @@ PARTS = {
     "nemesis": Part(("tests/chaos/test_chaos.py",), workers=0),
     "recovery": Part(("tests/chaos/recovery",), workers=0),
     "readers": Part(("tests/chaos/readers",), workers=6),
+    "model": Part(("tests/rpk/topic/model",), workers=0),
     "starts": Part(("tests/chaos/starts",), workers=4),
     "large-data": Part(("tests/chaos/large_data",), workers=0),
     "clients": Part(

@@ -31,6 +31,7 @@ jobs:
           - nemesis
           - recovery
           - readers
+          - model
           - starts
           - large-data
           - clients
