@@ -1,7 +1,8 @@
-"""Record filters of `consume`: regular expressions (`--grep`) and globs (`--filter-*`), all of which must
-match.
+"""Record filters of `consume`: regular expressions (`--grep`) and globs (`--filter-*`).
 
-`--grep` takes `k:RE`, `v:RE` and `h:NAME=RE`, searched anywhere in the field; a leading `!` negates it.
+All must match, except that the globs for keys are alternatives, as are those for values: a record has only one of each.
+A glob matches the whole text. `--grep` takes `k:RE`, `v:RE` and `h:NAME=RE`, searched anywhere in the field; a leading
+`!` negates it.
 """
 
 from __future__ import annotations
@@ -14,39 +15,34 @@ from rpk.out.errors import UsageError
 from rpk.out.records.view import RecordView, headers_of
 
 Predicate = Callable[[RecordView], bool]
+Matcher = Callable[[bytes], object]
 
 
-def _expression(text: str, option: str) -> re.Pattern[bytes]:
+def _expression(text: str, option: str) -> Matcher:
     try:
-        return re.compile(text.encode("utf-8", "surrogateescape"))
+        return re.compile(text.encode("utf-8", "surrogateescape")).search
     except re.error as error:
         raise UsageError(f"{option}: {text!r} is not a valid regular expression", cause=str(error)) from error
 
 
-def _glob(text: str) -> re.Pattern[bytes]:
-    return re.compile(translate(text).encode("utf-8", "surrogateescape"))
+def _globs(*texts: str) -> Matcher:
+    """Match text, so that `?` and `[é]` stand for one character. Any other byte counts as one."""
+    match = re.compile("|".join(map(translate, texts))).match
+    return lambda data: match(data.decode("utf-8", "surrogateescape"))
 
 
-def _key(pattern: re.Pattern[bytes]) -> Predicate:
-    def matches(record: RecordView) -> bool:
-        key = record.key()
-        return key is not None and pattern.search(key) is not None
-
-    return matches
+def _key(matcher: Matcher) -> Predicate:
+    return lambda record: (key := record.key()) is not None and matcher(key) is not None
 
 
-def _value(pattern: re.Pattern[bytes]) -> Predicate:
-    def matches(record: RecordView) -> bool:
-        value = record.value()
-        return value is not None and pattern.search(value) is not None
-
-    return matches
+def _value(matcher: Matcher) -> Predicate:
+    return lambda record: (value := record.value()) is not None and matcher(value) is not None
 
 
-def _header(name: str, pattern: re.Pattern[bytes]) -> Predicate:
+def _header(name: str, matcher: Matcher) -> Predicate:
     def matches(record: RecordView) -> bool:
         return any(
-            header == name and value is not None and pattern.search(value) is not None
+            header == name and value is not None and matcher(value) is not None
             for header, value in headers_of(record) or ()
         )
 
@@ -77,7 +73,7 @@ def _parse_header_glob(text: str) -> Predicate:
     name, equals, glob = text.partition("=")
     if not equals:
         raise UsageError(f"--filter-header {text} is missing '='", hint="use --filter-header NAME=GLOB")
-    return _header(name, _glob(glob))
+    return _header(name, _globs(glob))
 
 
 def compile_filters(
@@ -86,8 +82,8 @@ def compile_filters(
     """Combine all filters into one predicate, or return None if there are none. Raises UsageError."""
     predicates = [
         *[parse_grep(text) for text in greps],
-        *[_key(_glob(text)) for text in keys],
-        *[_value(_glob(text)) for text in values],
+        *([_key(_globs(*keys))] if keys else []),
+        *([_value(_globs(*values))] if values else []),
         *[_parse_header_glob(text) for text in headers],
     ]
     if len(predicates) <= 1:

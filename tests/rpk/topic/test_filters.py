@@ -43,6 +43,26 @@ def test_all_must_match():
     assert not matches(Record(), greps=["k:key"], values=["val"])
 
 
+@pytest.mark.parametrize(
+    ("glob", "key", "expected"),
+    [
+        ("user-1", "user-1", True), ("user-1", "superuser-1", False), ("user-1", "user-10", False), ("user-1", "user-1\n", False),
+        ("Z?rich", "Zürich", True), ("Z[äü]rich", "Zürich", True), ("Z??rich", "Zürich", False), ("a*", "a\nb", True),
+    ],
+)  # fmt: skip
+def test_a_glob_matches_the_whole_text(glob, key, expected):
+    data = key.encode()
+    assert matches(Record(key=data), keys=[glob]) is expected
+    assert matches(Record(value=data), values=[glob]) is expected
+    assert matches(Record(headers=[("h", data)]), headers=[f"h={glob}"]) is expected
+
+
+def test_repeated_key_and_value_globs_are_alternatives():
+    assert matches(Record(), keys=["*x*y*", "*k*y*"], values=["value", "other"])
+    assert not matches(Record(), keys=["other", "key"], values=["other"])
+    assert not matches(Record(), headers=["env=prod", "env=stage"])
+
+
 def test_null_matches_nothing_but_its_negation():
     record = Record(key=None, value=None, headers=())
     assert not matches(record, greps=["k:"])
