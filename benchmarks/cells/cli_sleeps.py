@@ -20,7 +20,7 @@ FORMS = {
     "produce in a transaction": "produce atomic --transactional-id load",
     "consume -n 1, one of 12 partitions filled": "consume sparse -n 1",
     "consume -o :end, 6 partitions": "consume spread -o :end",
-    "consume -o :end after a transaction": "consume atomic -o :end --read-committed",
+    "consume -o :end after a transaction": "consume atomic -o :end",
     "consume -g -n 1": "consume written -g first -n 1",
     "drain with nothing to read": "consume spread -g drained -o :end",
 }

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 _FORMATS = ("text", "wide", "json", "yaml", "csv", "help")
 _VALUE_FLAGS = ("-X", "--config-opt", "--profile", "--config", "--format", "--color", "--timeout")
-_RECORD_COMMANDS = ("rpk.topic.produce", "rpk.topic.consume")
+_RECORD_COMMANDS = ("rpk.topic.produce", "rpk.topic.consume.command")
 """Commands whose --format is a record format."""
 _FLAG_KINDS = {"--group": "groups", "--topic": "topics"}
 _ARGUMENT_KINDS = {"TOPIC": "topics", "TOPICS": "topics", "GROUP": "groups", "GROUPS": "groups"}

@@ -17,7 +17,7 @@ COMMANDS = {
     "rpk topic purge": "to delete all records and keep the topic, use rpk topic trim-prefix TOPIC -o end",
     "rpk topic truncate": "to delete all records and keep the topic, use rpk topic trim-prefix TOPIC -o end",
     "rpk topic groups": "use rpk group list --topic TOPIC",
-    "rpk topic count": r"use rpk topic consume TOPIC -o :end --read-committed -f '\n' | wc -l",
+    "rpk topic count": r"use rpk topic consume TOPIC -o :end -f '\n' | wc -l",
     "rpk topic tail": "use rpk topic consume TOPIC --tail 10",
     "rpk group reset": "use rpk group seek GROUP --to start; --to also takes end or a time",
     "rpk group reset-offsets": "use rpk group seek GROUP --to start; --to also takes end or a time",
@@ -101,7 +101,7 @@ FLAGS = {
         "--property --formatter-property --formatter": r"choose the fields with a format, as in -f '%k\t%v\n'",
         "--consumer.config --consumer-property": _SETTINGS,
         "--timeout-ms": "use --idle-timeout DURATION",
-        "--isolation-level": "use --read-committed",
+        "--isolation-level": "only committed records are read, unless you pass --read-committed=false",
         "--include --whitelist": "use -r, and give the regular expression as the topic",
     },
 }

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import defaultdict
 from contextlib import closing
-from functools import partial
 from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Option
@@ -14,6 +14,7 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka.client import connect
 from rpk.config.run import current
 from rpk.out.errors import UsageError
+from rpk.out.progress import Progress
 from rpk.out.tables import Column, Pairs, Table
 from rpk.topic.offsets import parse_offset_range
 from rpk.topic.selection import matching_topics, without_repeats
@@ -72,8 +73,11 @@ def command(
     ] = False,
     batches: Annotated[int, Option("--batches", hidden=True)] = 10,
     full_scan: Annotated[
-        bool, Option("--full-scan", help="Search to the end of the log for the records of a time range.")
-    ] = False,
+        bool,
+        Option(
+            "--full-scan/--no-full-scan", help="Search to the end of the log for the records of a time range."
+        ),
+    ] = True,
 ) -> None:
     """Show the write throughput and batch sizes of topics.
 
@@ -136,60 +140,49 @@ def command(
 
 
 def count(
-    run: Run, partitions: Sequence[TopicPartition], offset_range: OffsetRange, *, full_scan: bool = False
+    run: Run, partitions: Sequence[TopicPartition], offset_range: OffsetRange, *, full_scan: bool
 ) -> dict[TopicPartition, BatchTotals]:
     """Count each partition's batches and bytes in the range. Raises TransientError if the deadline passes first."""
     from rpk.client.records.batch_consumer import BatchConsumer
-    from rpk.client.records.consumer import ConsumerOptions
+    from rpk.client.records.cluster import Cluster
+    from rpk.client.records.librdkafka import ConsumerOptions
     from rpk.client.records.ranges import read_batches
     from rpk.client.records.raw_records import HEADER_BYTES
-    from rpk.topic.bounds import BoundsResolver
+    from rpk.topic.bounds import resolve_bounds, time_range
 
     totals: dict[TopicPartition, BatchTotals] = dict.fromkeys(partitions, (0, 0))
     if not partitions:
         return totals
-    deadline = Deadline(run.timeout_s())
-
+    deadline = Deadline(run.timeout_s() if run.has_timeout else math.inf)
     options = ConsumerOptions(fetch_max_bytes=32 << 20)
-    with closing(BatchConsumer(run, options, control_records=True)) as source:
-        bounds, times = BoundsResolver(partitions, source.offsets_at).resolve_all(
-            offset_range, full_scan=full_scan
-        )
-        ranges = {key: each.offsets for key, each in bounds.items()}
-
-        def add(fetched: list[Fetched]) -> None:
+    with (
+        closing(Cluster(run)) as cluster,
+        closing(BatchConsumer(run, options, control_records=True)) as source,
+        Progress(run.out, "batches read") as progress,
+    ):
+        bounds = resolve_bounds(cluster, partitions, offset_range, full_scan=full_scan)
+        ranges = {key: range(each.floor, each.stop) for key, each in bounds.items()}
+        times, seen = time_range(offset_range, cluster), 0
+        for fetched in read_batches(source, ranges):
+            deadline.check("reading the batches; try a shorter --time-range, or --full-scan=false")
+            seen += len(fetched)
+            progress.update(seen)
             for batch in fetched:
-                if times is None or _selects(times, batch):
+                if times is None or _selects(times, batch, ranges):
                     batches, size = totals[batch.key]
                     totals[batch.key] = batches + 1, size + HEADER_BYTES + len(batch.body)
-
-        for fetched in read_batches(source, ranges):
-            deadline.check("reading the batches; try a shorter --time-range")
-            add(fetched)
-            if times is not None:
-                times.drop_passed(ranges)
-        if times is not None:
-            read, end_s = partial(read_batches, source), time.monotonic() + deadline.remaining_s()
-            for fetched in times.read_remainder(read, run.out.warning, run.out.caution, end_s):
-                add(fetched)
     return totals
 
 
-def _selects(times: TimeRange, batch: Fetched) -> bool:
-    """Observe a batch, and return whether the time from its first record to its newest overlaps the range."""
-    if batch.key in times.passed:
-        return False
+def _selects(times: TimeRange, batch: Fetched, ranges: dict[TopicPartition, range]) -> bool:
+    """Return whether the time from a batch's first record to its newest overlaps the range. Remove its partition
+    from `ranges` if no later batch can.
+    """
     header, times_ms = batch.header, times.times_ms
     # With LogAppendTime, the broker sets only the maximum, which applies to every record.
     first_ms = header.max_timestamp if header.timestamp_type else header.first_timestamp
-    if not header.is_control_batch:  # a marker has the broker's time, not the producer's
-        times.observe(
-            batch.key,
-            first_ms,
-            header.last_offset - header.base_offset + 1,
-            len(batch.body),
-            header.base_offset,
-        )
+    if times.ends_at(batch.key[0], first_ms, is_append_time=bool(header.timestamp_type)):
+        ranges.pop(batch.key, None)
     return max(first_ms, times_ms.start) <= min(header.max_timestamp, times_ms.stop - 1)
 
 

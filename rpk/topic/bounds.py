@@ -2,91 +2,110 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from typing import NamedTuple
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache
+from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
+from rpk.client.records.leader_epochs import NO_EPOCH
+from rpk.client.records.source import records_deleted
 from rpk.topic.offsets import OFFSET_MAX, OffsetRange, Position
 from rpk.topic.time_range import TimeRange
 
-OffsetsAt = Callable[[Iterable[TopicPartition], int], dict[TopicPartition, int]]
+if TYPE_CHECKING:
+    from rpk.client.records.cluster import Cluster
 
-
-def timestamps(offsets: OffsetRange) -> range | None:
-    """Return the timestamps that a range selects if it ends at a time. Other records within its offsets are skipped."""
-    if offsets.end is None or offsets.end.kind != "timestamp":
-        return None
-    return range(
-        offsets.start.number if offsets.start.kind == "timestamp" else -OFFSET_MAX, offsets.end.number
-    )
+Offsets = Mapping[TopicPartition, int]
+LastRecords = Callable[[Offsets, Offsets, int], Offsets]
+"""Given the oldest offsets, the end offsets and a count, returns where that many last records begin."""
 
 
 class PartitionBounds(NamedTuple):
     """A partition's range: fetch from `start`, skip records below `floor` (a start past the log's end), stop
-    before `end`.
+    before `end`. `epoch` and `listed_end` are the leader epoch and the end offset that the log had then.
     """
 
     start: int
     floor: int
     end: int | None
+    epoch: int = NO_EPOCH
+    listed_end: int = 0
+
+    @property
+    def stop(self) -> int:
+        """The end, or the highest offset."""
+        return OFFSET_MAX if self.end is None else self.end
 
     @property
     def empty(self) -> bool:
         """Whether the range contains no offsets."""
-        return self.end is not None and self.end <= max(self.start, self.floor)
-
-    @property
-    def offsets(self) -> range:
-        """The offsets of a range that has an end."""
-        return range(max(self.start, self.floor), self.end or 0)
+        return self.stop <= max(self.start, self.floor)
 
 
-class BoundsResolver:
-    """Resolves offset ranges, with one cached ListOffsets lookup per timestamp for all partitions."""
+def time_range(offsets: OffsetRange, cluster: Cluster) -> TimeRange | None:
+    """Return the timestamps that a range selects if it ends at a time. Other records within its offsets are skipped."""
+    if offsets.end is None or offsets.end.kind != "timestamp":
+        return None
+    first_ms = offsets.start.number if offsets.start.kind == "timestamp" else -OFFSET_MAX
+    return TimeRange(range(first_ms, offsets.end.number), cluster)
 
-    def __init__(self, partitions: Iterable[TopicPartition], offsets_at: OffsetsAt) -> None:
-        self._partitions = list(partitions)
-        self._offsets_at = offsets_at
-        self._known: dict[int, dict[TopicPartition, int]] = {}
 
-    def resolve(self, offsets: OffsetRange) -> dict[TopicPartition, PartitionBounds]:
-        bounds = {}
-        for key in self._partitions:
-            requested = self._offset(key, offsets.start)
-            earliest, latest = self.at(EARLIEST)[key], self.at(LATEST)[key]
-            # Clamp the end to the current log end, so that a bounded range never waits for new records.
-            end = None if offsets.end is None else min(self._offset(key, offsets.end), latest)
-            bounds[key] = PartitionBounds(
-                start=min(max(requested, earliest), latest), floor=requested, end=end
-            )
-        return bounds
+def resolve_bounds(
+    cluster: Cluster,
+    keys: Sequence[TopicPartition],
+    offsets: OffsetRange,
+    *,
+    full_scan: bool,
+    read_committed: bool = False,
+    last_records: LastRecords | None = None,
+) -> dict[TopicPartition, PartitionBounds]:
+    """Return each partition's bounds. Raises RpkError if they cannot be listed, or the start offset is deleted.
 
-    def resolve_all(
-        self, offsets: OffsetRange, *, full_scan: bool = False
-    ) -> tuple[dict[TopicPartition, PartitionBounds], TimeRange | None]:
-        """Like `resolve`, but a range that ends at a time extends to the end of the log. Its `TimeRange` selects the
-        records and ends the read.
-        """
-        bounds = self.resolve(offsets)
-        if (times_ms := timestamps(offsets)) is None:
-            return bounds, None
-        latest = self.at(LATEST)
-        later = {key: range(max(each.start, each.end or 0), latest[key]) for key, each in bounds.items()}
-        extended = {key: each._replace(end=latest[key]) for key, each in bounds.items()}
-        return extended, TimeRange(times_ms, later, full_scan=full_scan)
+    A range with an end extends to the high watermark, so that it covers committed records behind an open transaction.
+    One without counts back from the last stable offset, whose next records are not visible yet.
+    last_records: needed for a position before the end.
+    """
+    is_stable = read_committed and offsets.end is None and offsets.start.kind == "end"
 
-    def _offset(self, key: TopicPartition, position: Position) -> int:
+    @cache
+    def at(timestamp_ms: int) -> Offsets:
+        return {key: each.offset for key, each in cluster.all_offsets(keys, timestamp_ms).items()}
+
+    earliest = at(EARLIEST)
+    ends = cluster.all_offsets(keys, LATEST, read_committed=is_stable)
+    latest = {key: max(end.offset, earliest[key]) for key, end in ends.items()}
+
+    def resolve(position: Position) -> Offsets:
+        number = position.number
         if position.kind == "offset":
-            return position.number
+            return dict.fromkeys(keys, number)
         if position.kind == "start":
-            return min(self.at(EARLIEST)[key] + position.number, self.at(LATEST)[key])
+            return {key: min(earliest[key] + number, latest[key]) for key in keys}
         if position.kind == "end":
-            return max(self.at(LATEST)[key] + position.number, self.at(EARLIEST)[key])
-        offset = self.at(position.number if position.number >= 0 else EARLIEST)[key]
-        return offset if offset >= 0 else self.at(LATEST)[key]
+            return last_records(earliest, latest, -number) if number and last_records else latest
+        listed = at(number if number >= 0 else EARLIEST)
+        return {key: listed[key] if listed[key] >= 0 else latest[key] for key in keys}
 
-    def at(self, timestamp_ms: int) -> dict[TopicPartition, int]:
-        """Return each partition's offset at a timestamp, EARLIEST or LATEST."""
-        if timestamp_ms not in self._known:
-            self._known[timestamp_ms] = self._offsets_at(self._partitions, timestamp_ms)
-        return self._known[timestamp_ms]
+    starts = resolve(offsets.start)
+    if offsets.end is None:
+        stops = None
+    else:
+        stops = latest if offsets.end.kind == "timestamp" and full_scan else resolve(offsets.end)
+    # Offset 0 commonly stands for the oldest record.
+    if offsets.start.kind == "offset" and (first := offsets.start.number) > 0:
+        for key in (key for key in keys if first < earliest[key]):
+            raise records_deleted(
+                f"offsets {first} to {earliest[key] - 1} of {key[0]}/{key[1]} have been deleted",
+                hint=f"to read the remaining records, start at offset {earliest[key]}, or at start",
+            )
+    return {
+        key: PartitionBounds(
+            start=min(max(starts[key], earliest[key]), latest[key]),
+            floor=max(starts[key], earliest[key]),
+            # The end is at most the current one, so that a bounded range never waits for new records.
+            end=None if stops is None else min(stops[key], latest[key]),
+            epoch=ends[key].epoch,
+            listed_end=latest[key],
+        )
+        for key in keys
+    }

@@ -13,7 +13,7 @@ GROUP = Group(
             "Change topic configs.",
         ),
         Command("analyze", "rpk.topic.analyze", "Show the write throughput and batch sizes of topics."),
-        Command("consume", "rpk.topic.consume", "Read records from topics."),
+        Command("consume", "rpk.topic.consume.command", "Read records from topics."),
         Command("copy", "rpk.topic.copy", "Copy a topic within or between clusters, and verify the copy."),
         Command("create", "rpk.topic.create", "Create topics."),
         Command("cutover", "rpk.topic.cutover", "Finish a migration, and make its topics writable."),

@@ -7,13 +7,12 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import partial
-from itertools import chain
 from typing import Annotated, Any
 
 from typer import Argument, Option
 
 from rpk.client.kafka.client import connect
-from rpk.client.kafka.model import Topic, TopicPartition
+from rpk.client.kafka.model import Topic
 from rpk.config.run import Run, current
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.records.view import headers_of
@@ -33,9 +32,8 @@ EXAMPLES = (
     ("rpk topic query 'select redpanda.key, value from orders' -o @-1h", "query only the last hour"),
 )
 OUTPUT = {"COLUMN": "each selected column, by name; bytes are text, or base64 if they are not UTF-8"}
-STALLED_S = 60.0
 ROWS = 100_000
-"""The number of a partition's rows passed to DuckDB at once."""
+"""The number of rows passed to DuckDB at once."""
 ROWS_BYTES = 64 << 20
 FETCH_BYTES = 32 << 20
 CHUNK = "rows:chunk"
@@ -61,8 +59,11 @@ def command(
         bool, Option("--use-schema-registry", help="Decode values to JSON with the Schema Registry.")
     ] = False,
     full_scan: Annotated[
-        bool, Option("--full-scan", help="Search to the end of the log for the records of a time range.")
-    ] = False,
+        bool,
+        Option(
+            "--full-scan/--no-full-scan", help="Search to the end of the log for the records of a time range."
+        ),
+    ] = True,
 ) -> None:
     """Query topics with SQL, using DuckDB on this machine.
 
@@ -172,10 +173,9 @@ def _load(
     name = quoted(topic.name)
     database.register(CHUNK, table(0, []))
     database.execute(f"create table {name} as from {quoted(CHUNK)}")
-    partitions = [(topic.name, each.index) for each in topic.partitions]
     with Progress(run.out, f"records of {topic.name} read") as progress:
         for partition, rows in _records(
-            run, partitions, offset_range, decode, progress.update, full_scan=full_scan
+            run, topic, offset_range, decode, progress.update, full_scan=full_scan
         ):
             database.register(CHUNK, table(partition, rows))
             database.execute(f"insert into {name} from {quoted(CHUNK)}")
@@ -184,7 +184,7 @@ def _load(
 
 def _records(
     run: Run,
-    partitions: list[TopicPartition],
+    topic: Topic,
     offset_range: OffsetRange,
     decode: Decode | None,
     on_progress: Callable[[int], None],
@@ -193,11 +193,13 @@ def _records(
 ) -> Iterator[tuple[int, list[Any]]]:
     """Yield (partition, rows) chunks. `on_progress` is called with the number of records read so far."""
     from engine.lakehouse.rows import Row
-    from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
+    from rpk.client.records.cluster import Cluster
+    from rpk.client.records.consumer import RecordConsumer
     from rpk.client.records.header_names import text_header_names
-    from rpk.client.records.librdkafka import SHORT_FETCH_WAIT_MS
-    from rpk.client.records.ranges import read_ranges
-    from rpk.topic.bounds import BoundsResolver
+    from rpk.client.records.librdkafka import SHORT_FETCH_WAIT_MS, ConsumerOptions
+    from rpk.topic.consume.monitor import Monitor
+    from rpk.topic.consume.ranges import read_range
+    from rpk.topic.consume.session import Context, Selection
 
     options = ConsumerOptions(
         read_committed=True,
@@ -205,23 +207,30 @@ def _records(
         fetch_max_bytes=FETCH_BYTES,
         fetch_max_partition_bytes=FETCH_BYTES // 4,
     )
-    with closing(RecordConsumer(run, options)) as source, text_header_names():
-        bounds, times = BoundsResolver(partitions, source.offsets_at).resolve_all(
-            offset_range, full_scan=full_scan
+    with (
+        closing(Cluster(run)) as cluster,
+        closing(RecordConsumer(run, cluster, options)) as source,
+        text_header_names(),
+    ):
+        cluster.covering([topic])
+        partitions = [(topic.name, each.index) for each in topic.partitions]
+        monitor = Monitor(run, cluster, options, timeout_s=run.timeout_s(0.0))
+        open_source = partial(RecordConsumer, run, cluster)
+        session = read_range(
+            Context(run.out, monitor),
+            source,
+            open_source,
+            partitions,
+            offset_range,
+            Selection(),
+            full_scan=full_scan,
         )
-        ranges = {key: each.offsets for key, each in bounds.items()}
-        rows: dict[TopicPartition, list[Row]] = {key: [] for key in ranges}
-        sizes = dict.fromkeys(ranges, 0)
-        count = 0
-        read = partial(read_ranges, source)
-        remainder = () if times is None else times.read_remainder(read, run.out.warning, run.out.caution)
-        for records in chain(read(ranges, run.timeout_s(STALLED_S)), remainder, [[]]):
-            count += len(records)
-            on_progress(count)
+        rows: dict[int, list[Row]] = {index: [] for _, index in partitions}
+        size_bytes = count = 0
+        for records in session:
+            on_progress(session.progress.fetched)
             for record in records:
-                key, (kind, timestamp_ms) = (record.topic(), record.partition()), record.timestamp()
-                if times is not None and not times.selects(key, record):
-                    continue
+                kind, timestamp_ms = record.timestamp()
                 value = record.value() if decode is None else decode(record)
                 row = Row(
                     record.offset(),
@@ -231,11 +240,12 @@ def _records(
                     value,
                     headers_of(record) or (),
                 )
-                rows[key].append(row)
-                sizes[key] += len(row.key or b"") + len(row.value or b"")
-            if times is not None:
-                times.drop_passed(ranges)
-            for key, chunk in rows.items():
-                if chunk and (key not in ranges or len(chunk) >= ROWS or sizes[key] >= ROWS_BYTES):
-                    yield key[1], chunk
-                    rows[key], sizes[key] = [], 0
+                rows[record.partition()].append(row)
+                size_bytes += len(row.key or b"") + len(row.value or b"")
+            count += len(records)
+            if count >= ROWS or size_bytes >= ROWS_BYTES:
+                yield from (each for each in rows.items() if each[1])
+                rows, size_bytes, count = {index: [] for index in rows}, 0, 0
+        session.check_topics()
+        session.check_complete()
+        yield from (each for each in rows.items() if each[1])

@@ -8,7 +8,6 @@ import select
 import stat
 import sys
 import time
-from collections import deque
 from typing import TYPE_CHECKING, TextIO
 
 from rpk.out.errors import OperationFailed, output_lost
@@ -16,9 +15,6 @@ from rpk.out.output import Output
 from rpk.system.platform import IS_MACOS, wait_writable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from rpk.out.records.view import RecordView
     from rpk.topic.interrupt import Interrupt
 
 CHUNK_BYTES = 1 << 20
@@ -109,8 +105,6 @@ class OutputStream:
         self._is_pipe = False
         self.piped_bytes = 0
         """The number of bytes written, if stdout is a pipe; otherwise 0."""
-        self._tracked: deque[tuple[int, list[tuple[str, int, int, int]]]] = deque()
-        """The end position of each write in the pipe, with the topic, partition, offset and size of its records."""
         with contextlib.suppress(OSError, ValueError):
             self._fd = out.stdout.fileno()
             self._poll.register(self._fd, select.POLLOUT if IS_MACOS else 0)  # errors are always reported
@@ -172,30 +166,6 @@ class OutputStream:
 
         unread = int.from_bytes(fcntl.ioctl(self._fd, termios.FIONREAD, bytes(4)), sys.byteorder)
         return max(self.piped_bytes - unread, 0)
-
-    def track(self, records: Sequence[RecordView], rendered: Sequence[bytes]) -> None:
-        """Remember which records the last write consisted of, for as long as it is in the pipe."""
-        entries = [
-            (record.topic() or "", record.partition() or 0, record.offset() or 0, len(data))
-            for record, data in zip(records, rendered, strict=True)
-            if data
-        ]
-        if entries:
-            self._tracked.append((self.piped_bytes, entries))
-        position = self.read_bytes()
-        while self._tracked and self._tracked[0][0] <= position:
-            self._tracked.popleft()
-
-    def unread_records(self) -> Iterator[tuple[str, int, int]]:
-        """Yield the topic, partition and offset of each tracked record that is not completely read, newest first."""
-        position = self.read_bytes()
-        for write_end, entries in reversed(self._tracked):
-            end = write_end
-            for topic, partition, offset, size in reversed(entries):
-                if end <= position:
-                    return
-                yield topic, partition, offset
-                end -= size
 
     def has_reader(self, wait_s: float = 0.0) -> bool:
         """Return False if the reader has closed the pipe, or does so within `wait_s`."""

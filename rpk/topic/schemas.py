@@ -217,10 +217,10 @@ class Decoder:
         self._records = records
         self._sides = sides
         self._warn = warn
-        self.requires_registry = False
-        """Whether a registry failure stops the read, because its records would be committed or processed undecoded."""
         self.skip_hint: Callable[[RecordView], str] | None = None
-        """Set for a group, which stops at a record that it cannot decode: returns how to skip that record."""
+        """Set for a read that commits or processes records, which stops at one that lacks its schema: returns how to
+        skip that record.
+        """
         self.failed = 0
         self.reason = ""
         """The first decoding error."""
@@ -235,7 +235,7 @@ class Decoder:
         return self._decoded(record, headers, None)
 
     def first_blocking(self, records: Sequence[DecodedRecord]) -> int | None:
-        """Return the index of the first record that a group must not commit, because another registry may decode it."""
+        """Return the index of the first record that must not be committed or processed, because another registry may decode it."""
         if self.skip_hint is None:
             return None
         return next((at for at, record in enumerate(records) if record.needs_schema), None)
@@ -273,7 +273,7 @@ class Decoder:
         value, value_error = self._part(record.value(), headers, "value")
         if not (key_error or value_error):
             return DecodedRecord(record, key, value, None, fault or headers)
-        if self.requires_registry:
+        if self.skip_hint is not None:
             self._records.raise_outage(
                 f"cannot decode {record.topic()}/{record.partition()} at offset {record.offset()}"
             )

@@ -3,24 +3,22 @@
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Iterable
+from collections.abc import Callable
 
+from rpk.out.errors import OperationFailed
 from rpk.out.records.view import RecordProxy, RecordView
 
 TIMEOUT_S = 30.0
 
 
 class TranslatedRecord(RecordProxy):
-    """A record with a translated value. If translation failed, `value_error` has the reason and the value is
-    unchanged.
-    """
+    """A record with a translated value."""
 
-    __slots__ = ("_value", "headers", "value_error")
+    __slots__ = ("_value", "headers")
 
-    def __init__(self, record: RecordView, value: bytes | None, value_error: str | None) -> None:
+    def __init__(self, record: RecordView, value: bytes) -> None:
         super().__init__(record)
         self._value = value
-        self.value_error = value_error
         self.headers = record.headers
 
     def value(self) -> bytes | None:
@@ -31,31 +29,31 @@ class TranslatedRecord(RecordProxy):
 
 
 class Translator:
-    """Runs the command once per value. `failed` counts the values that failed, which are passed on unchanged."""
+    """Runs the command once per value. hint: returns the next step after a record has failed."""
 
-    def __init__(self, command: str) -> None:
+    def __init__(self, command: str, hint: Callable[[RecordView], str]) -> None:
         self._command = command
-        self.failed = 0
+        self._hint = hint
 
-    def __call__(self, records: Iterable[RecordView]) -> list[RecordView]:
-        """Return the records with their values translated. Null values stay null."""
-        return [self._translate(record) for record in records]
-
-    def _translate(self, record: RecordView) -> RecordView:
+    def __call__(self, record: RecordView) -> RecordView:
+        """Return the record with its value translated; null stays null. Raises OperationFailed."""
         value = record.value()
         if value is None:
             return record
-        error: str | None = None
         try:
             done = subprocess.run(
                 self._command, shell=True, input=value, capture_output=True, timeout=TIMEOUT_S, check=False
             )
-            if done.returncode == 0:
-                value = done.stdout.removesuffix(b"\n")
-            else:
-                first_line = done.stderr.decode("utf-8", "replace").strip().split("\n")[0]
-                error = first_line or f"the command exited with status {done.returncode}"
         except (subprocess.TimeoutExpired, OSError) as failure:
-            error = str(failure)
-        self.failed += error is not None
-        return TranslatedRecord(record, value, error)
+            cause = str(failure)
+        else:
+            if done.returncode == 0:
+                return TranslatedRecord(record, done.stdout.removesuffix(b"\n"))
+            cause = done.stderr.decode("utf-8", "replace").strip().split("\n")[0]
+            cause = cause or f"it exited with status {done.returncode}"
+        raise OperationFailed(
+            f"the --translate command failed for {record.topic()}/{record.partition()} at offset {record.offset()}",
+            cause=cause,
+            hint=self._hint(record),
+            name="TRANSLATE_FAILED",
+        )

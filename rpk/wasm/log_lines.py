@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import sys
 from collections import deque
 from contextlib import closing
@@ -11,7 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import EARLIEST, LATEST
-from rpk.client.records.ranges import read_ranges
+from rpk.client.records.batch_consumer import BatchConsumer
+from rpk.client.records.librdkafka import ConsumerOptions
+from rpk.client.records.ranges import read_batches
+from rpk.client.records.raw_records import payload_fields
 from rpk.config.run import Run
 from rpk.out.errors import NotFound, RpkError
 
@@ -19,7 +21,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from rpk.client.kafka.model import TopicPartition
-    from rpk.client.records.consumer import RecordConsumer
 
 TOPIC = "_redpanda.transform_logs"
 LEVELS = {1: "TRACE", 5: "DEBUG", 9: "INFO", 13: "WARN", 17: "ERROR"}
@@ -41,16 +42,14 @@ def read(
     partition = _partition(run, name)
     if partition is None:
         return
-    from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
-
-    with closing(RecordConsumer(run, ConsumerOptions(read_committed=True))) as source:
+    with closing(BatchConsumer(run, ConsumerOptions(read_committed=True), control_records=False)) as source:
         start, end = _range(source, partition, first_ms, last_ms)
         key = name.encode()
         if tail:
-            yield from _last_lines(run, source, partition, key, start, end, tail)
+            yield from _last_lines(source, partition, key, start, end, tail)
             start = end
         if start < end or follow:
-            yield from islice(_lines(run, source, partition, key, start, None if follow else end), head)
+            yield from islice(_lines(source, partition, key, start, None if follow else end), head)
 
 
 def _partition(run: Run, name: str) -> TopicPartition | None:
@@ -70,7 +69,7 @@ def _partition(run: Run, name: str) -> TopicPartition | None:
 
 
 def _range(
-    source: RecordConsumer, partition: TopicPartition, first_ms: int | None, last_ms: int | None
+    source: BatchConsumer, partition: TopicPartition, first_ms: int | None, last_ms: int | None
 ) -> tuple[int, int]:
     """Return the start offset and the exclusive end offset of the existing lines in the time range."""
     end = source.offsets_at([partition], LATEST)[partition]
@@ -82,13 +81,13 @@ def _range(
 
 
 def _last_lines(
-    run: Run, source: RecordConsumer, partition: TopicPartition, key: bytes, start: int, end: int, count: int
+    source: BatchConsumer, partition: TopicPartition, key: bytes, start: int, end: int, count: int
 ) -> Iterable[dict[str, Any]]:
     """Return the last `count` lines before `end`, without reading the whole partition."""
     span = TAIL_OFFSETS
     while start < end:
         first = max(start, end - span)
-        lines = deque(_lines(run, source, partition, key, first, end), maxlen=count)
+        lines = deque(_lines(source, partition, key, first, end), maxlen=count)
         if len(lines) == count or first == start:
             return lines
         span *= 10
@@ -96,18 +95,17 @@ def _last_lines(
 
 
 def _lines(
-    run: Run, source: RecordConsumer, partition: TopicPartition, key: bytes, start: int, end: int | None
+    source: BatchConsumer, partition: TopicPartition, key: bytes, start: int, end: int | None
 ) -> Iterator[dict[str, Any]]:
     """Yield the lines with this key from `start` to `end`. If `end` is None, follow new lines indefinitely."""
     import json
 
-    offsets, stalled_s = (
-        (range(start, sys.maxsize), math.inf) if end is None else (range(start, end), run.timeout_s())
-    )
-    for messages in read_ranges(source, {partition: offsets}, stalled_s):
-        for message in messages:
+    offsets = range(start, sys.maxsize if end is None else end)
+    for batches in read_batches(source, {partition: offsets}):
+        for _, _, payload in (record for batch in batches for record in batch.raw_records(offsets.stop)):
+            record_key, value, _ = payload_fields(payload)
             try:
-                line = json.loads(message.value()) if message.key() == key else None
+                line = json.loads(value) if value and record_key == key else None
             except ValueError:
                 continue
             if isinstance(line, dict):

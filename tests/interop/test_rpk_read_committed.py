@@ -1,4 +1,4 @@
-"""Tests of `rpk topic consume --read-committed` on a topic with open and aborted transactions."""
+"""Tests of `rpk topic consume` on a topic with open and aborted transactions."""
 
 import subprocess
 import sys
@@ -50,10 +50,10 @@ def test_read_committed_skips_aborted_records_and_stops_at_open_ones(bootstrap, 
     producer.begin_transaction()
     producer.produce(topic, "open")
     assert producer.flush(60) == 0
-    assert consume(bootstrap, topic) == ["kept", "dropped", "open"]
-    assert consume(bootstrap, topic, "--read-committed") == ["kept"]
-    assert consume(bootstrap, topic, "--read-committed", "-f", "%v %a{transactional-bit}\n") == ["kept", "1"]
+    assert consume(bootstrap, topic, "--read-committed=false") == ["kept", "dropped", "open"]
+    assert consume(bootstrap, topic) == ["kept"]
+    assert consume(bootstrap, topic, "-f", "%v %a{transactional-bit}\n") == ["kept", "1"]
     producer.commit_transaction(60)
     # The last offset is that of the transaction's marker.
     assert consume(bootstrap, topic, "-o", "-1", "-n", "1") == ["open"]
-    assert consume(bootstrap, topic, "--tail", "2", "-o", ":end", "--read-committed") == ["kept", "open"]
+    assert consume(bootstrap, topic, "--tail", "2", "-o", ":end") == ["kept", "open"]

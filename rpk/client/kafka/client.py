@@ -239,7 +239,7 @@ class KafkaClient:
         by_name = {topic.name: topic for topic in self.metadata(requested).topics} if requested else {}
         possibly_stale = [name for name in requested if name not in by_name or _may_be_stale(by_name[name])]
         if possibly_stale and len(self._brokers) > 1:
-            self._rotate_bootstrap()
+            self.rotate_bootstrap()
             others = self.metadata(possibly_stale).topics
             by_name.update({topic.name: topic for topic in others if not _is_unknown(topic)})
         known: list[str] | None = None
@@ -318,7 +318,7 @@ class KafkaClient:
                 return connection
         return None
 
-    def _rotate_bootstrap(self) -> None:
+    def rotate_bootstrap(self) -> None:
         """Send the next metadata request to a different broker."""
         if len(self._addresses) > 1:
             self._addresses.append(self._addresses.pop(0))
@@ -382,7 +382,7 @@ class KafkaClient:
             if tries % STALE_AFTER:
                 self.forget()
             else:
-                self._rotate_bootstrap()
+                self.rotate_bootstrap()
 
         result = retry(
             attempt,

@@ -43,6 +43,7 @@ _ERRORS: dict[int, tuple[str, bool]] = {-1: ("UNKNOWN_SERVER_ERROR", False), 0: 
 _ERRORS.update({at: (word.rstrip("*"), word.endswith("*")) for at, word in enumerate(_NAMES.split(), 1)})
 
 UNKNOWN_TOPIC_OR_PARTITION = 3
+TOPIC_AUTHORIZATION_FAILED = 29
 COORDINATOR_NOT_AVAILABLE = 15
 UNKNOWN_MEMBER_ID = 25
 UNSUPPORTED_VERSION = 35

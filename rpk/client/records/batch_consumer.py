@@ -2,26 +2,22 @@
 records.
 
 Each round sends one Fetch request per broker, over the `KafkaClient`'s connections, to the partition's leader
-or its preferred read replica (KIP-392). The interface is that of `RecordConsumer` without groups. Every
-batch's CRC is verified.
+or its preferred read replica (KIP-392). Every batch's CRC is verified.
 """
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.client import KafkaClient, connect
 from rpk.client.kafka.errors import broker_error, is_retriable
 from rpk.client.kafka.leaders import find_leaders
-from rpk.client.kafka.model import READ_REPLICA_EPOCH, TopicPartition
+from rpk.client.kafka.model import TopicPartition
 from rpk.client.net.broken_connection import WireError
-from rpk.client.records.batch_view import BatchRecord, Watermarks
+from rpk.client.records.batch_view import Watermarks
 from rpk.client.records.batches import BatchHeader, CorruptBatch, batches, records
-from rpk.client.records.late_topics import LateTopics
-from rpk.client.records.leader_epochs import Position, find_truncations
 from rpk.client.records.librdkafka import CORRUPT_MESSAGE, corruption_error
 from rpk.client.records.raw_records import RawRecord, raw_records
 from rpk.client.records.verdicts import Verdicts
@@ -36,6 +32,8 @@ FETCH_VERSION_MAX = 11
 _REQUEST_S = 10.0
 _OUTAGE_MAX_S = 10.0
 STUCK_MAX_S = 30.0
+_STUCK_STEP_MAX_S = 5.0
+"""The most that one response adds to a partition's stuck time: a caller that pauses learns nothing meanwhile."""
 _STORAGE_ERROR = 56
 UNREADABLE = "RECORDS_UNREADABLE"
 
@@ -89,35 +87,25 @@ class BatchConsumer:
         leaves the assignment, and the others continue.
 
         request_s: the timeout of each request. outage_s: how long transient errors are retried; None leaves
-        the limit to the caller. client: an existing client, whose connections are reused.
+        that limit, and the one on a stuck partition, to the caller. client: an existing client, whose connections are reused.
         """
         self._outage_s = outage_s
         self._request_s = request_s
         self._client = client or connect(run)
-        self._options = options
+        self.options = options
         self._control_records = control_records
         self._on_error = on_error
         self._next_offsets: dict[TopicPartition, int] = {}
         self._by_broker: dict[int, list[TopicPartition]] | None = None
-        self.read_replicas: set[str] = set()
-        self.late_topics = LateTopics()
         self._preferred_replicas: dict[TopicPartition, int] = {}
         """The preferred read replicas that leaders named in this round."""
         self._replicas: set[TopicPartition] = set()
         """Partitions fetched from a follower. After any error, they are retried at the leader."""
         self._failing_since_s: float | None = None
         self._failed: dict[TopicPartition, RpkError] = {}
-        self._stuck_since_s: dict[TopicPartition, float] = {}
-        self._storage_errors: set[TopicPartition] = set()
-        """The stuck partitions whose last response was KAFKA_STORAGE_ERROR."""
-        self._overdue: dict[TopicPartition, RpkError] = {}
-        """The errors of stuck partitions that are held back while the broker's verdict is pending."""
+        self._stuck: dict[TopicPartition, _Stuck] = {}
         self._verdicts = Verdicts(run, self._client)
-        self._has_timeout = run.options.timeout is not None
         self.reached: dict[TopicPartition, int] = {}
-        self.truncations: list[tuple[TopicPartition, range]] = []
-        """Offsets that a log lost after `fetch` had returned them. The partition has resumed at the first."""
-        self._last_read: dict[TopicPartition, Position] = {}
         self.throttle_ms = 0
         """The longest delay that a quota has imposed; the caller may reset it."""
 
@@ -127,18 +115,9 @@ class BatchConsumer:
         """Return each partition's first offset at or after a timestamp, EARLIEST or LATEST; -1 if there is none."""
         self._client.renew(self._request_s)
         listed = self._client.offsets.list(
-            dict.fromkeys(partitions, timestamp_ms), read_committed=self._options.read_committed
+            dict.fromkeys(partitions, timestamp_ms), read_committed=self.options.read_committed
         )
-        found = {key: result_or_raise(each) for key, each in listed.items()}
-        self.read_replicas.update(
-            key[0] for key, each in found.items() if each.leader_epoch >= READ_REPLICA_EPOCH
-        )
-        return {key: each.offset for key, each in found.items()}
-
-    def prepare_to_wait(self, must_wait: Callable[[], bool]) -> None:
-        """Change to `waiting_fetch_wait_ms` if it is set and the read `must_wait` for new records."""
-        if self._options.waiting_fetch_wait_ms is not None and must_wait():
-            self._options = replace(self._options, fetch_max_wait_ms=self._options.waiting_fetch_wait_ms)
+        return {key: result_or_raise(each).offset for key, each in listed.items()}
 
     def assign(self, starts: Mapping[TopicPartition, int]) -> None:
         """Replace the assignment with these partitions and start offsets."""
@@ -154,22 +133,14 @@ class BatchConsumer:
     def seek(self, key: TopicPartition, offset: int) -> None:
         """Move an assigned partition to `offset`, without looking up its leader again."""
         self._next_offsets[key] = offset
-        self._last_read.pop(key, None)
 
     def finish(self, partitions: Iterable[TopicPartition]) -> None:
         """Stop fetching these partitions."""
         for key in partitions:
             self._failed.pop(key, None)
-            self._last_read.pop(key, None)
-            self._clear_stuck(key)
+            self._stuck.pop(key, None)
             if self._next_offsets.pop(key, None) is not None:
                 self._by_broker = None
-
-    def drop(self, topic: str) -> None:
-        """Stop reading a topic, and forget its positions: one with the same name may be added later."""
-        self.finish([key for key in self._next_offsets if key[0] == topic])
-        for key in [key for key in self.reached if key[0] == topic]:
-            del self.reached[key]
 
     def positions(self) -> dict[TopicPartition, int]:
         """Return the next offset of each partition that is being read."""
@@ -177,42 +148,6 @@ class BatchConsumer:
 
     def close(self) -> None:
         self._client.close()
-
-    def fetch(self, timeout_s: float) -> list[BatchRecord]:
-        """Fetch once from each broker and return the records."""
-        decoded: list[BatchRecord] = []
-        for key, header, body, watermarks, start in self._continuing(self.fetch_batches(timeout_s)):
-            try:
-                decoded += [
-                    BatchRecord(*key, header, watermarks, fields)
-                    for fields in records(header, body)
-                    if fields[0] >= start
-                ]
-            except WireError as error:
-                raise corruption_error(key, max(start, header.base_offset), str(error)) from error
-        return decoded
-
-    def _continuing(self, fetched: list[Fetched]) -> list[Fetched]:
-        """Return the batches, except those of truncated partitions, which move back to the truncation."""
-        firsts = {batch.key: batch for batch in reversed(fetched)}
-        changed = {
-            key: last
-            for key, batch in firsts.items()
-            if (last := self._last_read.get(key))
-            and 0 <= last.epoch < batch.header.leader_epoch
-            and key[0] not in self.read_replicas
-        }
-        if changed:
-            self._client.renew(self._request_s)
-            truncated = find_truncations(self._client, changed)
-            for key, lost in truncated.items():
-                self.seek(key, lost.start)
-                self.reached.pop(key, None)
-            self.truncations += truncated.items()
-            fetched = [batch for batch in fetched if batch.key not in truncated]
-        for key, batch in {batch.key: batch for batch in fetched}.items():
-            self._last_read[key] = Position(batch.header.last_offset + 1, batch.header.leader_epoch)
-        return fetched
 
     def fetch_batches(self, timeout_s: float) -> list[Fetched]:
         """Fetch once from each broker and return the batches, undecoded."""
@@ -223,7 +158,7 @@ class BatchConsumer:
                 self._find_leaders()
             grouped = self._by_broker or {}
             wait_ms = max(
-                1, int(min(timeout_s * 1000, self._options.fetch_max_wait_ms) / max(1, len(grouped)))
+                1, int(min(timeout_s * 1000, self.options.fetch_max_wait_ms) / max(1, len(grouped)))
             )
             for leader, keys in list(grouped.items()):
                 try:
@@ -236,7 +171,7 @@ class BatchConsumer:
             self._pause_or_raise(error, timeout_s)
         else:
             self._failing_since_s = None
-            if self._stuck_since_s and not fetched:
+            if self._stuck and not fetched:
                 time.sleep(timeout_s)  # error responses return immediately
         return fetched
 
@@ -245,25 +180,14 @@ class BatchConsumer:
         for key, failure in list(self._failed.items()):
             self._fail([key], failure)
 
-    def awaits_verdict(self) -> bool:
-        """Return whether a caller's default limit on stalls should yield, because a broker is about to decide
-        whether records are lost. An explicit --timeout does not yield.
-        """
-        stuck_s = {key: time.monotonic() - self._stuck_since_s[key] for key in self._storage_errors}
-        return not self._has_timeout and any(
-            seconds >= STUCK_MAX_S / 2 and self._verdicts.is_pending(key, seconds)
-            for key, seconds in stuck_s.items()
+    def storage_error(self) -> RpkError | None:
+        """Return the error of a partition that is waiting for its broker's storage. That wait has its own limit."""
+        return next(
+            (_unreadable(key, each) for key, each in self._stuck.items() if each.is_storage_error), None
         )
-
-    def check_overdue(self) -> None:
-        """Raise the error that a pending verdict has held back. Call this when the read has no time left."""
-        for error in self._overdue.values():
-            raise error
 
     def _fail(self, keys: Iterable[TopicPartition], error: RpkError) -> None:
         for key in keys:
-            if not error.retryable and self.late_topics.excuse(key[0], error):
-                continue
             if self._on_error is None:
                 raise error
             self.finish([key])
@@ -306,7 +230,7 @@ class BatchConsumer:
     def _fetch_from(self, leader: int, keys: list[TopicPartition], wait_ms: int) -> list[Fetched]:
         self._client.renew(self._request_s + wait_ms / 1000)
         connection = self._client.node(leader)
-        options = self._options
+        options = self.options
         by_topic: dict[str, list[dict[str, int]]] = {}
         for key in keys:
             by_topic.setdefault(key[0], []).append(
@@ -398,7 +322,7 @@ class BatchConsumer:
         """
         key, watermarks = response_part.key, response_part.watermarks
         start = position = self._next_offsets[key]
-        skipped = _AbortedFilter(response_part.aborted) if self._options.read_committed else None
+        skipped = _AbortedFilter(response_part.aborted) if self.options.read_committed else None
         is_cut = bool(response_part.data)
         try:
             for header, body in batches(response_part.data):
@@ -420,41 +344,44 @@ class BatchConsumer:
         except WireError as error:
             action = f"cannot read from {key[0]}/{key[1]} at offset {position}"
             self._failed[key] = OperationFailed(action, cause=str(error))
-        end = watermarks.last_stable if self._options.read_committed else watermarks.high
+        end = watermarks.last_stable if self.options.read_committed else watermarks.high
         if position == start and (response_part.error or (is_first and position < end)):
             self._check_stuck(response_part, position)
         else:
-            self._clear_stuck(key)
+            self._stuck.pop(key, None)
         return position
-
-    def _clear_stuck(self, key: TopicPartition) -> None:
-        self._stuck_since_s.pop(key, None)
-        self._storage_errors.discard(key)
-        self._overdue.pop(key, None)
 
     def _check_stuck(self, response_part: _PartitionResponse, position: int) -> None:
         """Fail the partition if its broker has not served an offset for longer than a repair or a tiered storage read takes."""
-        key = response_part.key
-        stuck_s = time.monotonic() - self._stuck_since_s.setdefault(key, time.monotonic())
-        if response_part.error == _STORAGE_ERROR:
-            self._storage_errors.add(key)
-        else:
-            self._storage_errors.discard(key)
-        if stuck_s < STUCK_MAX_S:
+        key, now_s = response_part.key, time.monotonic()
+        before = self._stuck.get(key)
+        stuck_s = before.stuck_s + min(now_s - before.seen_s, _STUCK_STEP_MAX_S) if before else 0.0
+        stuck = self._stuck[key] = _Stuck(position, stuck_s, now_s, response_part.error == _STORAGE_ERROR)
+        if stuck_s < STUCK_MAX_S or self._outage_s is None:
             return
-        is_pending = key in self._storage_errors and self._verdicts.is_pending(key, stuck_s)
-        errors = self._overdue if is_pending else self._failed
-        errors[key] = TransientError(
-            f"the records of {key[0]}/{key[1]} cannot be read at offset {position}",
-            cause=f"for {stuck_s:.0f}s the broker has "
-            + (
-                "returned KAFKA_STORAGE_ERROR"
-                if response_part.error
-                else "returned no records, although the log has later offsets"
-            ),
-            hint="rpk cluster health lists damaged partitions, failed disks and object storage problems",
-            name=UNREADABLE,
-        )
+        if not (stuck.is_storage_error and self._verdicts.is_pending(key, stuck_s)):
+            self._failed[key] = _unreadable(key, stuck)
+
+
+class _Stuck(NamedTuple):
+    """An offset that the broker has not served for `stuck_s`, as of its response at `seen_s`."""
+
+    offset: int
+    stuck_s: float
+    seen_s: float
+    is_storage_error: bool
+
+
+def _unreadable(key: TopicPartition, stuck: _Stuck) -> RpkError:
+    response = (
+        "KAFKA_STORAGE_ERROR" if stuck.is_storage_error else "no records, although the log has later offsets"
+    )
+    return TransientError(
+        f"the records of {key[0]}/{key[1]} cannot be read at offset {stuck.offset}",
+        cause=f"for {stuck.stuck_s:.0f}s the broker has returned {response}",
+        hint="rpk cluster health lists damaged partitions, failed disks and object storage problems",
+        name=UNREADABLE,
+    )
 
 
 class _AbortedFilter:

@@ -1,35 +1,43 @@
-"""A consumer group member: resolves where each assigned partition starts, and tracks which commits were confirmed."""
+"""A consumer group member: finds where each assigned partition starts, and tracks which commits were confirmed.
+
+A commit's leader epoch is used only if rpk wrote it together with that offset, for this topic. Some clients commit an
+earlier epoch, and tools copy one from another cluster; either would make an intact log look truncated.
+"""
 
 from __future__ import annotations
 
 import faulthandler
 import threading
 import time
-from collections import defaultdict
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from confluent_kafka import OFFSET_BEGINNING, OFFSET_END, KafkaError
+from confluent_kafka import OFFSET_END, KafkaError, KafkaException
+from confluent_kafka import TopicPartition as LibraryPartition
 
 from rpk.client.deadline import Deadline
-from rpk.client.kafka.client import connect
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
 from rpk.client.records import codes
-from rpk.client.records.consumer import BATCH, COMMIT_FAILED, Message, RecordConsumer, records_deleted
-from rpk.client.records.leader_epochs import EpochHistory, Position, truncation_text
+from rpk.client.records.consumer import BATCH, REQUEST_S, RecordConsumer, library_partitions, library_starts
+from rpk.client.records.leader_epochs import Position
 from rpk.client.records.librdkafka import ConsumerOptions, library_error
+from rpk.client.records.source import Event, Failure, Records, Truncation
 from rpk.client.retries import retry
-from rpk.config.run import Run
 from rpk.out.errors import OperationFailed, RpkError, TransientError
 
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Container, Iterable, Mapping
+
+    from rpk.client.records.cluster import Cluster
+    from rpk.config.run import Run
+
+COMMIT_FAILED = "cannot commit the offsets of the printed records"
 SESSION_TIMEOUT_S = 45.0
 POLL_INTERVAL_S = 300.0
 POLL_INTERVAL_MAX_S = 86_400.0
 """The largest max.poll.interval.ms that librdkafka accepts."""
 _HEARTBEAT_S = 3.0
-_REQUEST_S = 3.0
 _COMMIT_S = 10.0
 _COMMIT_POLL_S = 0.001
 _COMMIT_OVERDUE_S = 1.0
@@ -43,95 +51,86 @@ _MEMBER_ID_CHECK_S = 0.01
 
 
 class GroupConsumer(RecordConsumer):
-    """A group member. `committed` holds the offsets that the coordinator is known to have stored."""
+    """A group member. `committed` holds the positions that the coordinator is known to have stored."""
 
     def __init__(
         self,
         run: Run,
+        cluster: Cluster,
         options: ConsumerOptions,
         *,
         session_timeout_s: float = SESSION_TIMEOUT_S,
         poll_interval_s: float = POLL_INTERVAL_S,
     ) -> None:
+        self.group = options.group or ""
         self.heartbeat_s = min(_HEARTBEAT_S, session_timeout_s / 3)
-        self.committed: dict[TopicPartition, int] = {}
-        self.deleted = 0
-        """The number of offsets that were deleted before the group read them."""
-        self.starts_at_end = options.reset_to_end
-        self._epochs: defaultdict[TopicPartition, EpochHistory] = defaultdict(EpochHistory)
-        self.initial_partitions: Container[TopicPartition] | None = None
-        """The partitions that existed when the read began, if they are known."""
+        self.committed: dict[TopicPartition, Position] = {}
         self._topics: set[str] = set()
-        self._dropped: set[str] = set()
-        """The topics that have left the subscription, but may still be assigned."""
         self._callbacks: dict[str, Callable[[Any, list[Any]], None]] = {}
-        self._options = options
         self._poll_interval_s = max(poll_interval_s, session_timeout_s)
+        self._is_cooperative = options.balancer == "cooperative-sticky"
         self._paused: set[TopicPartition] = set()
-        self._assigned: set[TopicPartition] = set()
         self._failure: RpkError | None = None
-        self._subscribed = False
-        self._closing = False
+        self._closing = self._revoking = self._ending = False
         self._closed: Future[bool] = Future()
         self._close_callbacks: int | None = None
         """The number of rebalance callbacks within librdkafka's close, once that has begun."""
-        self._revoking = False
-        self._ending = False
-        self._in_flight: list[tuple[float, dict[TopicPartition, int]]] = []
+        self._in_flight: list[tuple[float, dict[TopicPartition, Position]]] = []
         """The commits without an outcome, oldest first, each with the time at which it was sent."""
-        self._deferred: dict[TopicPartition, int] = {}
-        self._at_risk: dict[TopicPartition, int] = {}
-        """Offsets that were committed while an older commit was in flight."""
+        self._deferred: dict[TopicPartition, Position] = {}
+        self._at_risk: dict[TopicPartition, Position] = {}
+        """Positions that were committed while an older commit was in flight."""
         self._revoked_s = 0.0
         overrides = {
-            "auto.offset.reset": "error",
             "session.timeout.ms": round(session_timeout_s * 1000),
             "heartbeat.interval.ms": round(self.heartbeat_s * 1000),
             "max.poll.interval.ms": round(self._poll_interval_s * 1000),
             "on_commit": self._on_commit,
         }
-        super().__init__(run, options, outage_s=None, overrides=overrides)
+        super().__init__(run, cluster, options, overrides)
 
     def subscribe(
         self,
-        topics: list[str],
-        on_assign: Callable[[dict[TopicPartition, int]], None],
+        topics: Iterable[str],
+        on_assign: Callable[[list[TopicPartition]], None],
         on_revoke: Callable[[list[TopicPartition]], None],
         *,
+        at_end: Container[TopicPartition] = (),
         cancelled: Callable[[], bool] = lambda: False,
         timed_out: Callable[[], bool] = lambda: False,
     ) -> None:
-        """Join the group. `fetch` calls `on_assign` with the start offsets (negative: not known yet) and `on_revoke`.
+        """Join the group. `fetch` calls `on_assign` and `on_revoke`, and returns a `Start` for each assigned partition.
 
-        Fetching those offsets is not retried once the read is `cancelled` or has `timed_out`.
+        at_end: the partitions that start at their end if they have no commit. Fetching the commits is not retried
+        once the read is `cancelled` or has `timed_out`.
         """
 
-        def should_retry(error: RpkError) -> bool:
-            return error.retryable and not (cancelled() or timed_out())
-
-        def assigned(consumer: Any, items: list[Any]) -> None:  # noqa: ANN401 - librdkafka's Consumer
+        def assigned(_consumer: object, items: list[Any]) -> None:
             self._rebalanced = True
             self._guard_close()
             if self._closing or self._ending:
                 return
+            keys = [(item.topic, item.partition) for item in items]
             try:
-                starts = self._start_offsets([(item.topic, item.partition) for item in items], should_retry)
+                committed = retry(
+                    lambda: self.fetch_commits(keys),
+                    "fetching offsets",
+                    Deadline(SESSION_TIMEOUT_S),
+                    should_retry=lambda error: error.retryable and not (cancelled() or timed_out()),
+                    debug=self._run.debug,
+                    waiting=self._run.waiting,
+                )
             except RpkError as error:
                 self._failure = None if cancelled() else error
                 return
-            if paused := self._paused & starts.keys():
-                consumer.resume([self._topic_partition(*key) for key in paused])
-                self._paused -= paused
-            for key, offset in starts.items():
-                self._epochs[key].note(Position(offset, self._known_epoch(key, offset)))
-            items = self._start_items(starts)
-            if self._options.balancer == "cooperative-sticky":
-                consumer.incremental_assign(items)
-            else:
-                consumer.assign(items)
-            self._assigned |= starts.keys()
-            self._starts |= starts
-            on_assign(starts)
+            self.committed |= committed
+            self.add_unchecked(
+                {key: Position(LATEST if key in at_end else EARLIEST) for key in keys} | committed
+            )
+            self._positions |= self._check(keys)
+            self._assigned.update(keys)
+            self._assign(keys)
+            on_assign(keys)
 
         def revoked(_consumer: object, items: list[Any]) -> None:
             self._rebalanced = True
@@ -144,207 +143,120 @@ class GroupConsumer(RecordConsumer):
                 on_revoke(keys)
             finally:
                 self._revoking = False
-            self._assigned.difference_update(keys)
+            for state in (self._assigned, self._failed, self._unchecked):
+                state.difference_update(keys)
+            self._events = [
+                each for each in self._events if isinstance(each, Records) or each.key in self._assigned
+            ]
             for key in keys:
-                for state in (self._starts, self.reached, self._corruption_errors, self.committed):
-                    state.pop(key, None)
-                for history in (self._epochs, self._known_epochs, self._truncated):
-                    history.pop(key, None)
+                self._positions.pop(key, None)
+                self.committed.pop(key, None)
 
-        self._topics = set(topics)
         self._callbacks = {"on_assign": assigned, "on_revoke": revoked}
-        self._consumer.subscribe(topics, **self._callbacks)
-        self._subscribed = True
+        self.resubscribe(topics)
 
-    def add(self, starts: Mapping[TopicPartition, int]) -> None:
-        """Subscribe to the topics of these partitions. The group assigns them, and decides where they start."""
-        if topics := {topic for topic, _ in starts} - self._topics:
-            self._topics |= topics
-            self._dropped -= topics
-            self._consumer.subscribe(sorted(self._topics), **self._callbacks)
-
-    def drop(self, topic: str) -> None:
-        """Unsubscribe from a topic, so that the group can assign it to a member that may read it."""
-        self._dropped = {name for name, _ in self._assigned if name in self._dropped} | {topic}
-        self._topics.discard(topic)
-        self._consumer.subscribe(sorted(self._topics), **self._callbacks)
+    def resubscribe(self, topics: Iterable[str]) -> None:
+        """Change the subscription. The group assigns the partitions of a new topic, and decides where they start."""
+        if (wanted := set(topics)) != self._topics:
+            self._topics = wanted
+            self._consumer.subscribe(sorted(wanted), **self._callbacks)
 
     def owned_partitions(self) -> set[TopicPartition]:
         """Return the partitions that are assigned to any member; none if the coordinator does not tell."""
         try:
-            with connect(self._run, deadline=Deadline(_REQUEST_S)) as client:
-                [group] = client.groups.describe([self._group])
+            with self._cluster.client() as client:
+                [group] = client.groups.describe([self.group])
         except RpkError as error:
-            self._debug(f"the assignments are unknown: {error}")
+            self._run.debug(f"the assignments are unknown: {error}")
             return set()
         return {key for member in group.members for key in member.assigned}
 
-    def _starts_at_end(self, key: TopicPartition) -> bool:
-        """Whether a partition without a commit starts at its end. One that appeared later has only new records."""
-        return self.starts_at_end and (self.initial_partitions is None or key in self.initial_partitions)
-
-    def fetch(self, timeout_s: float) -> list[Message]:
-        """Return the records that have arrived, except those of partitions that were revoked meanwhile."""
-        records = super().fetch(timeout_s)
+    def _fetch(self, timeout_s: float) -> list[Event]:
+        events = super()._fetch(timeout_s)
         if self._failure is not None:
             raise self._failure
         self._check_handover()
         self._send_deferred()
-        if not self._rebalanced:
-            return records
-        for key in self.reached.keys() - self._assigned:
-            del self.reached[key]
-        return [record for record in records if (record.topic(), record.partition()) in self._assigned]
+        return events
 
-    def finish(self, partitions: Iterable[TopicPartition]) -> None:
-        """Stop fetching these partitions; they stay assigned."""
-        keys = list(partitions)
-        for key in keys:
-            self._corruption_errors.pop(key, None)
-            self._truncated.pop(key, None)
-        self._paused.update(keys)
-        self._consumer.pause([self._topic_partition(*key) for key in keys])
-
-    def positions(self) -> dict[TopicPartition, int]:
-        """Return the next offset of each partition that is still being fetched."""
-        return {key: offset for key, offset in super().positions().items() if key not in self._paused}
-
-    def note_delivered(self, key: TopicPartition, offset: int, epoch: int | None) -> None:
-        """Note the leader epoch to commit with a next offset. None: that of the last record or marker fetched."""
-        position = self._validated_positions({key: offset})[key] if epoch is None else Position(offset, epoch)
-        self._epochs[key].note(position)
-
-    def _commit_epoch(self, key: TopicPartition, offset: int) -> int:
-        return self._epochs[key].epoch_at(offset)
-
-    def _restart(self, key: TopicPartition, start: int) -> None:
-        for state in (self._epochs, self.committed, self._deferred):
-            state.pop(key, None)
-        if self._options.balancer == "cooperative-sticky":
-            super()._restart(key, start)
-            return
-        # The other balancers allow only a whole assignment.
-        current = super().positions()
-        self._starts |= {each: offset for each, offset in current.items() if offset >= 0} | {key: start}
-        self._known_epochs |= self._validated_positions(
-            {each: offset for each, offset in self._starts.items() if each != key}
-        )
-        self._consumer.assign(self._start_items(self._starts))
-        self._consumer.pause([self._topic_partition(*each) for each in self._paused & self._assigned])
-
-    def committed_offsets(self, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, int]:
-        """Fetch the group's offsets from the coordinator; partitions without one are omitted. Raises RpkError."""
-        return {key: position.offset for key, position in self._committed_positions(partitions).items()}
-
-    def _committed_positions(self, partitions: Iterable[TopicPartition]) -> dict[TopicPartition, Position]:
-        operation = f"cannot fetch the offsets of group {self._group}"
-        try:
-            items = self._consumer.committed(
-                [self._topic_partition(*key) for key in partitions], timeout=_REQUEST_S
-            )
-        except self._exception as error:
-            raise library_error(error.args[0], operation, self._required_acls("")) from error
-        for item in items:
-            if item.error is not None:
-                failure = library_error(item.error, operation, self._required_acls(item.topic))
-                self._raise_unless_late(item.topic, failure)
-        return {
-            (item.topic, item.partition): Position.of(item.offset, item.leader_epoch)
-            for item in items
-            if item.offset >= 0
-        }
-
-    def lags(self, keys: Sequence[TopicPartition]) -> list[int]:
-        """Return how many offsets the group has yet to read in each partition; 0 if one attempt does not tell."""
-        try:
-            latest = self._offsets_at(list(keys), LATEST, Deadline(_REQUEST_S))
-            earliest = self._offsets_at(list(keys), EARLIEST, Deadline(_REQUEST_S))
-            starts = (latest if self.starts_at_end else earliest) | self.committed_offsets(keys)
-        except RpkError as error:
-            self._debug(f"the lag is unknown: {error}")
-            return [0] * len(keys)
-        return [max(0, latest[key] - max(starts[key], earliest[key])) for key in keys]
-
-    def _start_offsets(
-        self, keys: list[TopicPartition], should_retry: Callable[[RpkError], bool]
-    ) -> dict[TopicPartition, int]:
-        """Resolve the start offsets here, because librdkafka would reset an invalid one without reporting it."""
-        if not keys:
-            return {}
-        positions = retry(
-            lambda: self._committed_positions(keys),
-            "fetching offsets",
-            Deadline(SESSION_TIMEOUT_S),
-            should_retry=should_retry,
-            debug=self._debug,
-            waiting=self._waiting,
-        )
-        committed = {key: position.offset for key, position in positions.items()}
-        self.committed |= committed
-        self._known_epochs |= positions
-        to_end = set(filter(self._starts_at_end, keys))
-        try:
-            earliest = self._offsets_at(keys, EARLIEST, Deadline(_REQUEST_S))
-            latest = self._offsets_at(keys, LATEST, Deadline(_REQUEST_S))
-        except RpkError as error:
-            # A partition without a leader must not hold up the others.
-            self._debug(f"the start offsets cannot be validated: {error}")
-            return {key: OFFSET_END if key in to_end else OFFSET_BEGINNING for key in keys} | committed
-        starts = earliest | {key: latest[key] for key in to_end}
-        # Only a log whose epoch has changed since the commit can have been truncated.
-        truncated = self._find_truncations(
-            {
-                key: position
-                for key, position in positions.items()
-                if key in self._end_positions and position.epoch < self._end_positions[key].epoch
-            }
-        )
-        for key, offset in committed.items():
-            name = f"{key[0]}/{key[1]}"
-            if lost := truncated.get(key):
-                offset = lost.start
-                del self._known_epochs[key]
-                self.committed[key] = -1  # the same offset in the new epoch needs another commit
-                self._run.out.warning(f"{truncation_text(key, lost)}; group {self._group} resumes there")
-            if offset < earliest[key]:
-                starts[key] = earliest[key]
-                self.deleted += earliest[key] - offset
-                self._run.out.warning(
-                    f"offsets {offset} to {earliest[key] - 1} of {name} were deleted before group {self._group} read them"
-                )
-            elif offset > latest[key] and self._is_past_the_log(key, offset):
-                self._run.out.warning(
-                    f"the committed offset {offset} is past the end of {name}; resuming at {starts[key]}"
-                )
-            else:
-                starts[key] = offset
+    def _check(self, keys: Collection[TopicPartition]) -> dict[TopicPartition, Position]:
+        starts = super()._check(keys)
+        # A commit that has passed the check needs no new one for its epoch alone.
+        truncated = {each.key for each in self._events if isinstance(each, Truncation)}
+        for key, start in starts.items():
+            if key in self.committed and self.committed[key].offset == start.offset and key not in truncated:
+                self.committed[key] = start
         return starts
 
-    def _is_past_the_log(self, key: TopicPartition, offset: int) -> bool:
-        return offset > self._log_end(key)
+    def _start(self, starts: Mapping[TopicPartition, Position]) -> None:
+        if starts and self._is_cooperative:
+            self._consumer.incremental_unassign(library_partitions(starts))
+        if starts:
+            self._assign(starts if self._is_cooperative else self._assigned)
 
-    def _out_of_range(self, key: TopicPartition, offset: int) -> None:
-        """Fail the next fetch, so that the records before the gap are delivered and committed first."""
-        self._corruption_errors[key] = records_deleted(
-            f"{key[0]}/{key[1]} no longer has offset {offset}",
-            hint="run the command again to resume at the oldest remaining record",
+    def _assign(self, keys: Collection[TopicPartition]) -> None:
+        """Hand partitions to librdkafka: some with the cooperative balancer, otherwise all. Idle ones are paused."""
+        starts = {key: self._positions[key] for key in keys if self._is_read(key)}
+        idle = {key: Position(OFFSET_END) for key in keys if key not in starts}
+        self._consumer.resume(library_partitions(self._paused & starts.keys()))
+        self._paused -= starts.keys()
+        assign = self._consumer.incremental_assign if self._is_cooperative else self._consumer.assign
+        assign(library_starts(starts | idle))
+        self._stop(idle)
+
+    def _stop(self, keys: Collection[TopicPartition]) -> None:
+        """Pause these partitions; they stay assigned."""
+        if assigned := self._assigned.intersection(keys):
+            self._paused |= assigned
+            self._consumer.pause(library_partitions(assigned))
+
+    def fetch_commits(self, keys: Collection[TopicPartition]) -> dict[TopicPartition, Position]:
+        """Return the group's commits; partitions without one are omitted. Raises RpkError."""
+        operation = f"cannot fetch the offsets of group {self.group}"
+        try:
+            items = self._consumer.committed(library_partitions(keys), timeout=REQUEST_S) if keys else ()
+        except KafkaException as error:
+            raise library_error(error.args[0], operation, self._required_acls("")) from error
+        positions = {}
+        for item in items:
+            key, position = (item.topic, item.partition), Position.of(item.offset, item.leader_epoch)
+            if item.error is not None:
+                failure = library_error(item.error, operation, self._required_acls(item.topic))
+                if failure.retryable:
+                    raise failure
+                self._events.append(Failure(key, failure))
+            elif item.offset >= 0:
+                positions[key] = (
+                    position if item.metadata == self._mark(key, position) else Position(item.offset)
+                )
+        return positions
+
+    def _mark(self, key: TopicPartition, position: Position) -> str:
+        """Return the metadata of rpk's own commit."""
+        return f"rpk:{self._cluster.topic_ids.get(key[0], '')[:8]}:{position.offset}:{position.epoch}"
+
+    def _past_the_end(self, key: TopicPartition, offset: int, end: int) -> RpkError:
+        return OperationFailed(
+            f"group {self.group} is past the end of {key[0]}/{key[1]}",
+            cause=f"its offset is {offset}, but the log ends at {end}, so it is unknown which records the group has read",
+            hint=f"choose where to resume with rpk group seek {self.group} --to-offset {key[0]}/{key[1]}=OFFSET",
+            name="OFFSET_OUT_OF_RANGE",
         )
 
-    def _read_error(self, message: Message) -> RpkError:
-        code = message.error().code()
-        if code == KafkaError.INCONSISTENT_GROUP_PROTOCOL:
+    def _read_error(self, error: KafkaError, where: str, topic: str) -> RpkError:
+        if error.code() == KafkaError.INCONSISTENT_GROUP_PROTOCOL:
             return OperationFailed(
-                f"cannot join group {self._group}",
-                cause=f"its members do not support the balancer {self._options.balancer}",
-                hint=f"pass --balancer with the BALANCER that rpk group describe {self._group} shows; "
+                f"cannot join group {self.group}",
+                cause=f"its members do not support the balancer {self.options.balancer}",
+                hint=f"pass --balancer with the BALANCER that rpk group describe {self.group} shows; "
                 "kcat and Kafka's console consumer use range",
                 name="INCONSISTENT_GROUP_PROTOCOL",
-                code=code,
+                code=error.code(),
             )
-        if code != codes.MAX_POLL_EXCEEDED:
-            return super()._read_error(message)
+        if error.code() != codes.MAX_POLL_EXCEEDED:
+            return super()._read_error(error, where, topic)
         return OperationFailed(
-            f"this consumer was removed from group {self._group}",
+            f"this consumer was removed from group {self.group}",
             cause=f"its output was blocked for more than {self._poll_interval_s:g}s",
             hint="run the command again to resume; process records with --exec if they take that long",
             name="MAX_POLL_EXCEEDED",
@@ -354,10 +266,10 @@ class GroupConsumer(RecordConsumer):
         if not self._in_flight:
             return
         offsets = {(item.topic, item.partition): item.offset for item in items}
-        at = next((at for at, (_, each) in enumerate(self._in_flight) if each == offsets), 0)
-        _, sent = self._in_flight.pop(at)
+        pending = ({key: at.offset for key, at in each.items()} for _, each in self._in_flight)
+        _, sent = self._in_flight.pop(next((at for at, each in enumerate(pending) if each == offsets), 0))
         if error is not None:
-            self._debug(f"a commit failed: {error}")
+            self._run.debug(f"a commit failed: {error}")
         stored = {(item.topic, item.partition) for item in items if error is None and item.error is None}
         for key in sent.keys() & self._assigned:
             if key in stored:
@@ -365,8 +277,8 @@ class GroupConsumer(RecordConsumer):
             else:
                 self.committed.pop(key, None)  # a commit that timed out may have been stored
 
-    def commit(self, offsets: Mapping[TopicPartition, int], *, wait: bool) -> None:
-        """Commit those offsets that are not confirmed yet. With `wait`, raise RpkError unless they are stored.
+    def commit(self, positions: Mapping[TopicPartition, Position], *, wait: bool) -> None:
+        """Commit those positions that are not confirmed yet. With `wait`, raise RpkError unless they are stored.
 
         librdkafka retries each commit on its own, so an earlier one could replace a later one. Therefore the
         last commit waits for all others, and none is sent while one is overdue: `fetch` sends the newest of
@@ -376,44 +288,63 @@ class GroupConsumer(RecordConsumer):
         """
         self._deferred = {}
         if not wait:
-            self._deferred = dict(offsets)
+            self._deferred = dict(positions)
             self._send_deferred()
         elif self._revoking:
-            self._commit_before_revocation(offsets)
+            self._commit_before_revocation(positions)
         else:
-            self._commit_last(dict(offsets))
+            self._commit_last(dict(positions))
 
-    def _unconfirmed(self, offsets: Mapping[TopicPartition, int]) -> dict[TopicPartition, int]:
+    def _unconfirmed(self, positions: Mapping[TopicPartition, Position]) -> dict[TopicPartition, Position]:
         return {
-            key: offset
-            for key, offset in offsets.items()
-            if key in self._assigned and key[0] not in self._dropped and self.committed.get(key) != offset
+            key: at
+            for key, at in positions.items()
+            if key in self._assigned and self.committed.get(key) != at
         }
+
+    def _send(self, positions: Mapping[TopicPartition, Position], *, wait: bool) -> None:
+        items = [
+            LibraryPartition(*key, at.offset, self._mark(key, at), at.epoch) for key, at in positions.items()
+        ]
+        try:
+            results = self._consumer.commit(offsets=items, asynchronous=not wait)
+        except KafkaException as error:
+            raise library_error(error.args[0], COMMIT_FAILED, self._required_acls("")) from error
+        for item in results or ():
+            if item.error is not None:
+                raise library_error(item.error, COMMIT_FAILED, self._required_acls(item.topic))
+
+    def _store(self, positions: Mapping[TopicPartition, Position]) -> None:
+        def attempt() -> None:
+            self._expiry.check()
+            self._send(positions, wait=True)
+
+        if positions:
+            run = self._run
+            retry(attempt, "committing", Deadline(run.timeout_s()), debug=run.debug, waiting=run.waiting)
+            self.committed |= positions
 
     def _send_deferred(self) -> None:
         if not self._deferred:
             return
-        offsets, now_s = self._unconfirmed(self._deferred), time.monotonic()
+        positions, now_s = self._unconfirmed(self._deferred), time.monotonic()
         if self._in_flight and (
             now_s - self._in_flight[0][0] >= _COMMIT_OVERDUE_S
-            or offsets.items() <= self._in_flight[-1][1].items()
+            or positions.items() <= self._in_flight[-1][1].items()
         ):
             return
         self._deferred = {}
-        if offsets:
-            super().commit(offsets, wait=False)
-            self._in_flight.append((now_s, offsets))
+        if positions:
+            self._send(positions, wait=False)
+            self._in_flight.append((now_s, positions))
 
-    def _commit_before_revocation(self, offsets: Mapping[TopicPartition, int]) -> None:
+    def _commit_before_revocation(self, positions: Mapping[TopicPartition, Position]) -> None:
         # The library blocks other threads during a callback, so their commit would arrive after the next
         # owner's. librdkafka waits for a missing coordinator for at most the session timeout.
-        latest = {key: at for key, at in offsets.items() if key[0] not in self._dropped}
-        offsets = self._unconfirmed(offsets)
-        super().commit(offsets, wait=True)
-        self.committed |= offsets
+        self._store(self._unconfirmed(positions))
         # A callback cannot poll for the outcome of the commits in flight.
         for _, sent in self._in_flight:
-            self._at_risk |= {key: at for key, at in latest.items() if sent.get(key, at) != at}
+            self._at_risk |= {key: at for key, at in positions.items() if sent.get(key, at) != at}
         self._revoked_s = time.monotonic()
 
     def _check_handover(self) -> None:
@@ -422,35 +353,35 @@ class GroupConsumer(RecordConsumer):
             return
         at_risk, self._at_risk = self._at_risk, {}
         try:
-            stored = self.committed_offsets(at_risk)
+            stored = self.fetch_commits(at_risk)
         except RpkError as error:
-            self._debug(f"the last commit cannot be verified: {error}")
+            self._run.debug(f"the last commit cannot be verified: {error}")
             stored = {}
-        if behind := [key for key, offset in at_risk.items() if stored.get(key, -1) < offset]:
+        if behind := [
+            key for key, at in at_risk.items() if key not in stored or stored[key].offset < at.offset
+        ]:
             self._run.out.warning(
-                f"a delayed commit may have moved group {self._group} back in {behind[0][0]}/{behind[0][1]} "
+                f"a delayed commit may have moved group {self.group} back in {behind[0][0]}/{behind[0][1]} "
                 "during a rebalance; records may be printed again"
             )
 
-    def _commit_last(self, offsets: dict[TopicPartition, int]) -> None:
+    def _commit_last(self, positions: dict[TopicPartition, Position]) -> None:
         self._ending = True
         deadline = Deadline(_COMMIT_S)
         while self._in_flight and not deadline.is_expired:
             self._consumer.poll(_COMMIT_POLL_S)  # a callback does not end the poll
         self._check_handover()
-        offsets = self._unconfirmed(offsets)
-        commit = super().commit
+        positions = self._unconfirmed(positions)
         if self._in_flight or (
-            offsets and not _finishes(lambda: commit(offsets, wait=True), deadline.remaining_s())
+            positions and not _finishes(lambda: self._store(positions), deadline.remaining_s())
         ):
             self._expiry.check()
             raise TransientError(
                 COMMIT_FAILED,
-                cause=f"the coordinator of group {self._group} has not responded for {_COMMIT_S:g}s",
+                cause=f"the coordinator of group {self.group} has not responded for {_COMMIT_S:g}s",
                 hint="check the brokers with rpk cluster health; the next run may print these records again",
                 name="TIMED_OUT",
             )
-        self.committed |= offsets
 
     def close(self) -> None:
         """Leave the group. If its coordinator is down, the membership expires with the session instead."""
@@ -495,10 +426,10 @@ class GroupConsumer(RecordConsumer):
         # behind a JoinGroup. This request must follow the close, or the consumer would rejoin.
         if member_id and not (is_closed and self._assigned):
             try:
-                with connect(self._run, deadline=Deadline(_REQUEST_S)) as client:
-                    client.groups.leave(self._group, member_id)
+                with self._cluster.client() as client:
+                    client.groups.leave(self.group, member_id)
             except RpkError as error:
-                self._debug(f"the membership expires with its session: {error}")
+                self._run.debug(f"the membership expires with its session: {error}")
 
     def _run_pending_rebalance(self) -> bool:
         """Run the pending callbacks, discarding any records; return whether the assignment changed."""
@@ -509,7 +440,7 @@ class GroupConsumer(RecordConsumer):
     def _member_id(self) -> str:
         """Return the member id, or "". Waits briefly, since a JoinGroup in flight may have reserved one."""
         deadline = Deadline(_MEMBER_ID_S)
-        while not (member_id := self._consumer.memberid()) and self._subscribed and not deadline.is_expired:
+        while not (member_id := self._consumer.memberid()) and self._topics and not deadline.is_expired:
             time.sleep(_MEMBER_ID_CHECK_S)
         return member_id or ""
 

@@ -9,13 +9,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error
-from rpk.out.errors import RpkError, result_or_raise
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.model import TopicPartition
+    from rpk.out.errors import RpkError
 
 NO_EPOCH = -1
 
@@ -32,28 +32,10 @@ class Position(NamedTuple):
         return cls(offset, NO_EPOCH if epoch is None else epoch)
 
 
-class EpochHistory:
-    """The epochs of one partition's delivered offsets, which are committed in order, but later."""
-
-    def __init__(self) -> None:
-        self._changes: list[Position] = []
-
-    def note(self, position: Position) -> None:
-        if not self._changes or self._changes[-1].epoch != position.epoch:
-            self._changes.append(position)
-
-    def epoch_at(self, offset: int) -> int:
-        """Return the epoch of a noted offset, and forget those before it."""
-        changes = self._changes
-        while len(changes) > 1 and changes[1].offset <= offset:
-            del changes[0]
-        return changes[0].epoch if changes and changes[0].offset <= offset else NO_EPOCH
-
-
-def find_truncations(
+def epoch_ends(
     client: KafkaClient, positions: Mapping[TopicPartition, Position]
-) -> dict[TopicPartition, range]:
-    """Return the offsets that each log has lost before its position, if any. Raises RpkError."""
+) -> dict[TopicPartition, int | RpkError]:
+    """Return the offset at which the epoch of each position ends; -1 if its broker cannot tell."""
     from rpk.client.kafka.leaders import call_leaders
 
     def send(leader: int, keys: Sequence[TopicPartition]) -> dict[TopicPartition, int | RpkError]:
@@ -81,11 +63,4 @@ def find_truncations(
             for item in topic.partitions
         }
 
-    ends = call_leaders(client, positions, send, "checking leader epochs")
-    lost = {key: range(result_or_raise(end), positions[key].offset) for key, end in ends.items()}
-    return {key: offsets for key, offsets in lost.items() if offsets and offsets.start >= 0}
-
-
-def truncation_text(key: TopicPartition, lost: range) -> str:
-    """Describe a truncation for a warning or an error."""
-    return f"{key[0]}/{key[1]} was truncated, and lost the records at offsets {lost[0]} to {lost[-1]}"
+    return call_leaders(client, positions, send, "checking leader epochs")

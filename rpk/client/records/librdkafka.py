@@ -36,11 +36,10 @@ class ConsumerOptions:
 
     group: str | None = None
     balancer: str = "cooperative-sticky"
-    reset_to_end: bool = False
     fetch_max_bytes: int = FETCH_BYTES
     fetch_max_wait_ms: int = FETCH_WAIT_MS
     waiting_fetch_wait_ms: int | None = None
-    """The fetch wait after `RecordConsumer.prepare_to_wait`, if it differs."""
+    """The fetch wait after `Source.prepare_to_wait`, if it differs."""
     fetch_max_partition_bytes: int = 1 << 20
     read_committed: bool = False
     rack: str = ""

@@ -7,18 +7,20 @@ diagnoses connections, waits for elections and suggests names. Both share one de
 from __future__ import annotations
 
 import socket
+import struct
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
-import confluent_kafka.admin  # noqa: F401 - `list_topics` would import it while the round trip is being timed
-from confluent_kafka import KafkaError, KafkaException, Producer
+from confluent_kafka import IsolationLevel, KafkaError, KafkaException, TopicCollection, admin
+from confluent_kafka import TopicPartition as LibraryPartition
 
 from rpk.client.deadline import Deadline
-from rpk.client.kafka.model import Partition, Topic
+from rpk.client.kafka.model import EARLIEST, LATEST, Partition, Topic, TopicPartition
 from rpk.client.net.dns import look_up
 from rpk.client.records import codes
+from rpk.client.records.leader_epochs import Position
 from rpk.client.records.librdkafka import librdkafka_settings
 from rpk.config.address_sources import KAFKA
 from rpk.config.run import Run
@@ -40,6 +42,7 @@ longer than half of the usual one, mostly in key derivation, which every further
 _DEADLINE_FRACTION = 0.25
 _ROUND_TRIPS_MIN = 3
 """A lookup takes the TCP handshake, ApiVersions and Metadata."""
+_REQUEST_S = 1.0
 _ENDS_LOOKUP = frozenset((codes.ALL_BROKERS_DOWN, codes.AUTHENTICATION))
 _NOT_TRUSTED = "certificate verify failed"
 
@@ -53,6 +56,8 @@ class TopicLookup:
         self._deadline = Deadline(run.timeout_s(), run.settings.retry_timeout_s)
         self._errors: list[KafkaError] = []
         self._certificate_error: str | None = None
+        self._library: Any = None
+        self._request_s = _REQUEST_S
         self.round_trip_s = float("inf")
         """An upper bound for the round-trip time to the brokers, known once `usable` has reached one."""
 
@@ -65,9 +70,9 @@ class TopicLookup:
         if config.get("sasl.mechanism", "").startswith("SCRAM-"):
             config["reconnect.backoff.ms"] = _SCRAM_BACKOFF_MS
         try:
-            producer = Producer(config)
+            self._library = admin.AdminClient(config)
             started_s = time.monotonic()
-            metadata = self._metadata(producer, names[0] if names and len(names) == 1 else None)
+            metadata = self._metadata(names[0] if names and len(names) == 1 else None)
         except (KafkaException, ValueError) as error:
             self._run.debug(f"librdkafka cannot look up the topics: {error}")
             return {}
@@ -77,6 +82,7 @@ class TopicLookup:
             )
             return {}
         self.round_trip_s = (time.monotonic() - started_s) / _ROUND_TRIPS_MIN
+        self._request_s += 3 * (time.monotonic() - started_s)  # a request may need a new connection
         self._note_own_address(metadata.orig_broker_name)
         return {
             name: _topic(topic)
@@ -85,6 +91,33 @@ class TopicLookup:
             and topic.partitions
             and all(each.leader >= 0 for each in topic.partitions.values())
         }
+
+    def topic_ids(self, names: Collection[str]) -> dict[str, str] | None:
+        """Return the IDs of usable topics, as in `Topic`; None after any failure."""
+        futures = self._library.describe_topics(TopicCollection([*names]), request_timeout=self._request_s)
+        try:
+            ids = {name: future.result().topic_id for name, future in futures.items()}
+        except KafkaException:
+            return None
+        return {name: _hexadecimal(each) for name, each in ids.items()}
+
+    def offsets(
+        self, keys: Collection[TopicPartition], timestamp_ms: int, *, read_committed: bool
+    ) -> dict[TopicPartition, Position] | None:
+        """List offsets of usable topics at a timestamp, EARLIEST or LATEST; None after any failure."""
+        specs = cast("Any", admin).OffsetSpec  # the package does not declare its types
+        named = {EARLIEST: specs.earliest(), LATEST: specs.latest()}
+        spec = named.get(timestamp_ms) or specs.for_timestamp(timestamp_ms)
+        futures = self._library.list_offsets(
+            {LibraryPartition(*key): spec for key in keys},
+            isolation_level=IsolationLevel(int(read_committed)),
+            request_timeout=self._request_s,
+        )
+        try:
+            listed = {(item.topic, item.partition): future.result() for item, future in futures.items()}
+        except KafkaException:
+            return None
+        return {key: Position.of(each.offset, each.leader_epoch) for key, each in listed.items()}
 
     def admin_client(self) -> KafkaClient:
         """Return a `KafkaClient` with the remaining deadline. Raises RpkError if librdkafka does not trust
@@ -108,16 +141,16 @@ class TopicLookup:
             name="CERTIFICATE_NOT_TRUSTED",
         )
 
-    def _metadata(self, producer: Producer, name: str | None) -> Any:  # noqa: ANN401 - confluent_kafka does not export the type
+    def _metadata(self, name: str | None) -> Any:  # noqa: ANN401 - confluent_kafka does not export the type
         lookup_deadline = Deadline(self._deadline.seconds * _DEADLINE_FRACTION)
         with self._run.waiting(", ".join(self._run.settings.brokers)):
             for wait_s in _WAITS_S:
-                producer.poll(0)  # runs the callbacks for errors and tokens
+                self._library.poll(0)  # runs the callbacks for errors and tokens
                 if lookup_deadline.is_expired or any(error.code() in _ENDS_LOOKUP for error in self._errors):
                     return None
                 with suppress(KafkaException):
-                    return producer.list_topics(name, timeout=lookup_deadline.remaining_s(wait_s))
-        producer.poll(0)
+                    return self._library.list_topics(name, timeout=lookup_deadline.remaining_s(wait_s))
+        self._library.poll(0)
         return None
 
     def _note_own_address(self, broker_name: str) -> None:
@@ -140,3 +173,8 @@ def _topic(metadata: Any) -> Topic:  # noqa: ANN401 - confluent_kafka does not e
         for index, each in sorted(metadata.partitions.items())
     )
     return Topic(name=metadata.topic, topic_id="", internal=False, partitions=partitions)
+
+
+def _hexadecimal(uuid: Any) -> str:  # noqa: ANN401 - librdkafka's Uuid
+    halves = uuid.get_most_significant_bits(), uuid.get_least_significant_bits()
+    return struct.pack(">qq", *halves).hex() if any(halves) else ""

@@ -16,11 +16,12 @@ from engine.model.schema_tag import HEADERS
 from rpk.client.kafka import client as kafka
 from rpk.client.record_schemas import BY_TOPIC, SchemaRecords
 from rpk.client.records.producer import OutgoingRecord
+from rpk.client.records.source import Record
 from rpk.console.api.records import Positions
 from rpk.console.api.topic_changes import require_same_topic, user_topic
 from rpk.console.call import Call, Int32, Json, Name, Offset, Params, Plan, Step, pluralize
 from rpk.console.records.fields import Decoder, as_text, details, exact_headers
-from rpk.console.records.reader import Reader, Record
+from rpk.console.records.reader import Reader
 from rpk.console.writing.destination import Destination, send
 from rpk.console.writing.edit_diff import edit_diff
 from rpk.console.writing.origin import original_partition

@@ -6,8 +6,8 @@ import base64
 import json
 
 from rpk.client.record_display import Field, as_text
+from rpk.client.records.source import Record
 from rpk.console.records.fields import Decoder, exact_headers
-from rpk.console.records.reader import Record
 from rpk.out import csv_rows
 from rpk.out.records.envelope import json_formatter
 from rpk.topic.schemas import DecodedRecord

@@ -11,9 +11,9 @@ from rpk.client.json_escapes import unescaped
 from rpk.client.record_display import AUTO, Display, Field, as_text, plain_field
 from rpk.client.record_schemas import SchemaRecords
 from rpk.client.records.header_names import check_header_name, text_header_names
+from rpk.client.records.source import Record
 from rpk.config.run import Run
 from rpk.console.records.filters import RecordsParams
-from rpk.console.records.reader import Record
 from rpk.out.errors import OperationFailed
 from rpk.out.records.view import headers_of
 

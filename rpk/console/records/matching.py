@@ -12,9 +12,9 @@ import re2
 from engine.model.schema_tag import Headers
 from rpk.client.json_escapes import unescaped
 from rpk.client.record_display import Field
+from rpk.client.records.source import Record
 from rpk.console.records.fields import Decoder, readable_headers
 from rpk.console.records.filters import FilterParams, Scope
-from rpk.console.records.reader import Record
 from rpk.console.records.where import Document, parse_where, satisfies
 from rpk.out.errors import UsageError
 

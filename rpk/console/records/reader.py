@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, Self
+from typing import Self
 
 from rpk.client.kafka.caching_client import CachingClient
 from rpk.client.kafka.model import EARLIEST, LATEST, Topic
-from rpk.client.records.batch_consumer import BatchConsumer
+from rpk.client.records.batch_source import BatchSource
+from rpk.client.records.cluster import Cluster
 from rpk.client.records.consumer import RecordConsumer
+from rpk.client.records.leader_epochs import Position as StartPosition
 from rpk.client.records.librdkafka import ConsumerOptions
+from rpk.client.records.source import Record, Source
 from rpk.config.run import Run
 from rpk.console.allocator import release_free_memory
 from rpk.console.call import POLL_S
@@ -18,12 +21,13 @@ from rpk.console.records.fetch_size import FETCH_BYTES_MAX, fetch_bytes
 from rpk.console.records.transactions import Position, State, transaction_states
 from rpk.out.errors import NotFound, RpkError, TransientError
 from rpk.topic.bounds import PartitionBounds
-from rpk.topic.consume_session import ConsumeSession, Selection
+from rpk.topic.consume.monitor import Monitor
+from rpk.topic.consume.session import Context, Selection, Session
 
 READS_PER_SAMPLE = 8
 """The number of reads after which the compression ratio, and so the fetch size, is estimated again."""
 PREFETCHED_FETCH_BYTES_MIN = 16 << 10
-"""The smallest fetch size for the prefetching `RecordConsumer`. Smaller fetches use `BatchConsumer`, which is
+"""The smallest fetch size for the prefetching `RecordConsumer`. Smaller fetches use `BatchSource`, which is
 slower, does not read ahead and has no minimum size.
 """
 PREFETCH_BYTES = 2 << 20
@@ -35,11 +39,9 @@ next range.
 TAIL_WAIT_MS = 200
 IDLE_S = 30.0
 """Timeout of a read that returns no records; long enough for a read from object storage."""
+OUTAGE_S = 10.0
 GAP_MAX = 1000
 """Selected records that are closer than this are read as one range."""
-
-Record = Any
-"""A message of librdkafka, or a `BatchRecord`."""
 
 
 class Reader:
@@ -62,13 +64,15 @@ class Reader:
             prefetch_bytes=PREFETCH_BYTES,
             prefetch_records=PREFETCH_RECORDS,
         )
-        self._source: RecordConsumer | BatchConsumer = RecordConsumer(run, self._options)
+        self._cluster = Cluster(run)
+        self._source: Source = RecordConsumer(run, self._cluster, self._options)
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_exception: object) -> None:
         self._source.close()
+        self._cluster.close()
         self._client.close()
         release_free_memory()
 
@@ -96,7 +100,7 @@ class Reader:
         if isinstance(self._source, RecordConsumer):
             # librdkafka connects to a leader only for an assignment. Let it do so while the offsets are listed.
             by_leader = {each.leader: each.index for each in partitions if each.leader >= 0}
-            self._source.assign({(topic.name, index): LATEST for index in by_leader.values()})
+            self._source.add({(topic.name, index): StartPosition(LATEST) for index in by_leader.values()})
 
         def offsets_at(time_ms: int) -> dict[int, int]:
             keys = {(topic.name, each.index): time_ms for each in partitions if each.index not in errors}
@@ -138,7 +142,9 @@ class Reader:
         """Yield records from these offsets on, without end."""
         # The last batch is the best estimate of those to come.
         self._adjust_fetch_size({index: start - 1 for index, start in starts.items() if start})
-        yield from self._session({index: (start, None) for index, start in starts.items()}, 0)
+        session = self._session({index: (start, None) for index, start in starts.items()}, 0)
+        yield from session
+        session.check_complete()
 
     def read_positions(self, positions: Sequence[tuple[int, int]]) -> Iterator[Record | None]:
         """Yield the records at these partitions and offsets in that order, and None while waiting.
@@ -204,19 +210,18 @@ class Reader:
             self._options = replace(self._options, fetch_max_bytes=size, fetch_max_partition_bytes=size)
             previous = self._source
             if size < PREFETCHED_FETCH_BYTES_MIN:
-                self._source = BatchConsumer(self._run, self._options, control_records=False)
+                self._source = BatchSource(self._run, self._cluster, self._options, control_records=False)
             else:
-                self._source = RecordConsumer(self._run, self._options)
+                self._source = RecordConsumer(self._run, self._cluster, self._options)
             previous.close()
 
-    def _session(self, limits: Mapping[int, tuple[int, int | None]], idle_s: float) -> ConsumeSession:
+    def _session(self, limits: Mapping[int, tuple[int, int | None]], idle_s: float) -> Session:
         bounds = {
             (self._topic, index): PartitionBounds(start=start, floor=start, end=end)
             for index, (start, end) in limits.items()
         }
-        self._source.reached.clear()
-        self._source.assign({key: each.start for key, each in bounds.items()})
-        return ConsumeSession(self._source, Selection(idle_s=idle_s), bounds)
+        monitor = Monitor(self._run, self._cluster, self._options, outage_s=OUTAGE_S)
+        return Session(Context(self._run.out, monitor), self._source, bounds, Selection(idle_s=idle_s))
 
 
 def offset_runs(positions: Sequence[tuple[int, int]], gap_max: int) -> list[tuple[int, list[int]]]:

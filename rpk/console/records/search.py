@@ -9,10 +9,11 @@ from collections.abc import Generator, Iterator, Mapping, Sequence
 from itertools import groupby
 from operator import methodcaller
 
+from rpk.client.records.source import Record
 from rpk.console.records.fields import Decoder, row
 from rpk.console.records.matching import Matcher
 from rpk.console.records.page import Match, Page
-from rpk.console.records.reader import Reader, Record
+from rpk.console.records.reader import Reader
 
 SEARCH_S = 30.0
 """Time after which a search starts no further window. It returns partial results and can be continued."""

@@ -19,8 +19,8 @@ from rpk.client.records.producer import (
     check_record,
     record_bytes,
 )
+from rpk.client.records.source import Record
 from rpk.config.run import Run
-from rpk.console.records.reader import Record
 from rpk.out.errors import OperationFailed
 from rpk.topic.produce_limits import BATCH_HEADER_BYTES, TopicLimits
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from rpk.client.records.source import Record
 from rpk.console.records.fields import exact_headers
-from rpk.console.records.reader import Record
 from rpk.console.writing.destination import Destination
 
 _SPRING_PARTITION = "kafka_dlt-original-partition"

@@ -6,9 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from rpk.client.records.producer import OutgoingRecord, record_bytes
+from rpk.client.records.source import Record
 from rpk.console.call import Call
 from rpk.console.records.fields import exact_headers
-from rpk.console.records.reader import Reader, Record, offset_runs
+from rpk.console.records.reader import Reader, offset_runs
 from rpk.out.errors import OperationFailed
 
 RESEND_BYTES_MAX = 16 << 20

@@ -3,10 +3,8 @@
 import json
 import socket
 import time
-from unittest.mock import Mock
 
 import pytest
-from confluent_kafka import KafkaError, KafkaException
 from kafka.protocol.admin import (
     CreatePartitionsRequest,
     CreateTopicsRequest,
@@ -28,9 +26,7 @@ from kafka.protocol.consumer import (
 from kafka.protocol.metadata import FindCoordinatorRequest
 
 from rpk.client.deadline import Deadline
-from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
 from rpk.client.retries import retry
-from rpk.config.run import Run
 from rpk.out.errors import TransientError
 from tests.support.fakes.kafka import FakeBroker
 from tests.support.fakes.refusing_kafka import RefusingCluster
@@ -245,64 +241,6 @@ def test_no_retry_when_all_seeds_refuse_connections(invoke):
     result = invoke("topic", "list", "-v", "-X", f"brokers=127.0.0.1:{port},localhost:{port}")
     assert result.status == 3
     assert "retrying" not in result.stderr
-
-
-@pytest.fixture
-def consumer(home):
-    """A RecordConsumer whose librdkafka consumer the test replaces."""
-    run = Run()
-    run.options.overrides = ["brokers=127.0.0.1:1"]
-    record_consumer = RecordConsumer(run, ConsumerOptions(group="g"))
-    library = record_consumer._consumer
-    yield record_consumer
-    record_consumer._consumer = library
-    record_consumer.close()
-
-
-class FlakyConsumer:
-    """A fake librdkafka consumer that raises the given error codes in order, then succeeds."""
-
-    def __init__(self, *codes):
-        self.codes = list(codes)
-        self.committed = []
-
-    def _raise_next_error(self):
-        if self.codes:
-            raise KafkaException(KafkaError(self.codes.pop(0)))
-
-    def offsets_for_times(self, partitions, timeout):
-        self._raise_next_error()
-        for partition in partitions:
-            partition.offset = 7
-        return partitions
-
-    def list_topics(self, topic, timeout):
-        pass
-
-    def commit(self, offsets, asynchronous):
-        self._raise_next_error()
-        self.committed += offsets
-
-
-def test_offset_lookup_is_retried_after_a_leader_election(consumer):
-    consumer._consumer = FlakyConsumer(NOT_LEADER, KafkaError._UNKNOWN_PARTITION)
-    assert consumer.offsets_at([("orders", 0)], -1) == {("orders", 0): 7}
-
-
-@pytest.mark.parametrize("failure", [None, KafkaException(KafkaError(KafkaError._TIMED_OUT))])
-def test_only_the_first_offset_lookup_waits_for_metadata(consumer, failure):
-    consumer._consumer = library = Mock(wraps=FlakyConsumer())
-    library.list_topics.side_effect = failure
-    for timestamp in (-2, -1):
-        assert consumer.offsets_at([("orders", 0)], timestamp) == {("orders", 0): 7}
-    assert [name for name, *_ in library.method_calls] == ["list_topics", *["offsets_for_times"] * 2]
-
-
-def test_offset_commit_is_retried_after_coordinator_errors(consumer):
-    library = FlakyConsumer(NOT_COORDINATOR, COORDINATOR_LOADING)
-    consumer._consumer = library
-    consumer.commit({("orders", 0): 7}, wait=True)
-    assert [item.offset for item in library.committed] == [7]
 
 
 def test_retries_stop_at_the_retry_timeout():

@@ -307,7 +307,9 @@ def records_and_a_group() -> None:
     of the test process.
     """
     produce = [RPK, "topic", "produce", "orders", "-p", "0", "-f", "%d %k %v\n", "-o", "", "-z", "none"]
-    records = "".join(f"{int(time.time() * 1000) + number} k{number} value-{number}\n" for number in range(10))
+    records = "".join(
+        f"{int(time.time() * 1000) + number} k{number} value-{number}\n" for number in range(10)
+    )
     subprocess.run(produce, input=records.encode(), check=True, timeout=30)
     consume = [RPK, "topic", "consume", "orders", "-g", "billing", "-n", "3", "-f", ""]
     subprocess.run(consume, check=True, timeout=30)

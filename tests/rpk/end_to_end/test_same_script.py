@@ -426,8 +426,8 @@ def transactions(rpk):
     torn = rpk(*produce_args, stdin='{"value": "c"}\nnonsense\n', status=1)
     assert "the transaction was aborted" in torn.stderr
     read = ("topic", "consume", "ledger", "-o", ":end", "-f", "%v ")
-    assert rpk(*read, "--read-committed").stdout == "a b "
-    assert rpk(*read).stdout == "a b c "
+    assert rpk(*read).stdout == "a b "
+    assert rpk(*read, "--read-committed=false").stdout == "a b c "
 
     (listed,) = rpk.json("cluster", "txn", "list")
     assert (listed["transaction_id"], listed["state"]) == ("nightly", "CompleteAbort")

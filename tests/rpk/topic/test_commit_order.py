@@ -7,8 +7,10 @@ import pytest
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
 
 from rpk.client.records import group_consumer
-from rpk.client.records.consumer import ConsumerOptions
+from rpk.client.records.cluster import Cluster
 from rpk.client.records.group_consumer import GroupConsumer
+from rpk.client.records.leader_epochs import Position
+from rpk.client.records.librdkafka import ConsumerOptions
 from rpk.config.run import Run
 from rpk.out.errors import RpkError, TransientError
 from rpk.out.output import Output
@@ -47,12 +49,6 @@ class Library:
     def consume(self, count, timeout):
         return []
 
-    def assignment(self):
-        return []
-
-    def position(self, items):
-        return []
-
     def committed(self, items, timeout):
         return [TopicPartition(*KEY, self.stored[-1])]
 
@@ -63,14 +59,14 @@ def member(home, monkeypatch):
     run = Run()
     run.out = Output(stderr=io.StringIO(), environment={})
     run.options.overrides = ["brokers=127.0.0.1:1"]
-    consumer = GroupConsumer(run, ConsumerOptions(group="workers"))
+    consumer = GroupConsumer(run, Cluster(run), ConsumerOptions(group="workers"))
     consumer._assigned.add(KEY)
     return consumer
 
 
 def commit(member, *offsets, wait=False):
     for offset in offsets:
-        member.commit({KEY: offset}, wait=wait)
+        member.commit({KEY: Position(offset, 0)}, wait=wait)
 
 
 @pytest.fixture
@@ -118,8 +114,11 @@ def test_a_commit_that_stays_in_flight_fails_the_last_one(member, monkeypatch):
         commit(member, 2, wait=True)
 
 
-def test_the_last_commit_is_retried_without_a_coordinator(member):
-    member._consumer.errors = [KafkaError._WAIT_COORD]
+@pytest.mark.parametrize(
+    "code", [KafkaError._WAIT_COORD, KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_LOAD_IN_PROGRESS]
+)
+def test_the_last_commit_is_retried_without_a_coordinator(member, code):
+    member._consumer.errors = [code]
     commit(member, 2, wait=True)
     assert member._consumer.stored == [2]
 

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from rpk.out.output import Output
-from rpk.topic.consume_output import RecordPrinter
-from rpk.topic.consume_session import Selection
+from rpk.topic.consume.output import RecordPrinter
+from rpk.topic.consume.session import Selection
 from rpk.topic.interrupt import Interrupt
 from tests.support.terminal import Terminal
 
@@ -15,7 +15,8 @@ from tests.support.terminal import Terminal
 class Session:
     """A session that has shown three records."""
 
-    progress = SimpleNamespace(shown=3)
+    progress = SimpleNamespace(shown=3, fetched=3)
+    selection = Selection()
 
     def __iter__(self):
         yield ["a", "b", "c"]
@@ -35,9 +36,8 @@ def test_record_count_is_shown_unless_stdout_is_a_pipe(tmp_path, where):
         open(os.devnull if where == os.devnull else tmp_path / "x", "w") as file,
     ):
         out = Output(stdout=pipe if where == "pipe" else file, stderr=terminal, environment={})
-        RecordPrinter(render=lambda _: b"abc", translator=None, selection=Selection()).read(
-            SimpleNamespace(out=out), Session(), interrupt
-        )
+        printer, run = RecordPrinter(render=lambda _: b"abc"), SimpleNamespace(out=out)
+        printer.read(run, Session(), printer.output(run, interrupt), interrupt)
     if where == "pipe":  # the pipe's reader may also write to the terminal
         assert terminal.getvalue() == ""
     else:

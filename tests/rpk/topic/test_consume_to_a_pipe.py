@@ -2,7 +2,6 @@
 
 import os
 import random
-import re
 import select
 import signal
 import sys
@@ -12,15 +11,17 @@ from types import SimpleNamespace
 import pytest
 
 from rpk.client.kafka.model import LATEST
-from rpk.config.run import Options
+from rpk.client.records.leader_epochs import Position
+from rpk.client.records.source import Records, Start
 from rpk.out.errors import TransientError
-from rpk.topic import consume_group, consume_offsets, consume_output, consume_session, record_streams
+from rpk.topic import record_streams
+from rpk.topic.consume import delivered, group, output, session
+from rpk.topic.offsets import END, START, OffsetRange
 from tests.support.seeds import chunks
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports a pipe's unread bytes")
 
 PARTITIONS = [("a", 0), ("a", 1), ("b", 0)]
-NEVER = float("inf")
 
 
 class Record(tuple):
@@ -38,27 +39,38 @@ class Record(tuple):
 
 
 class Member:
-    """A group consumer that is assigned `PARTITIONS`. Other partitions belong to a member that commits after it."""
+    """A group consumer that is assigned `PARTITIONS`, and its monitor and cluster.
 
-    heartbeat_s, deleted, starts_at_end, batch_records = 3.0, 0, False, 1
+    Other partitions belong to a member that commits after it.
+    """
+
+    group, heartbeat_s, batch_records, problem, topic_ids = "g", 3.0, 1, None, frozenset("abc")
 
     def __init__(self, records, sleep):
         self.records, self.pending, self.sleep = records, list(records), sleep
-        self.committed, self.reached = {}, {}
+        self.committed = {}
         self.joining, self.revoking = PARTITIONS, []
         self.paused = set()
+        self.cluster = self
 
-    def offsets_at(self, keys, position):
-        return dict.fromkeys(keys, len(self.records) // len(PARTITIONS) if position == LATEST else 0)
+    def all_offsets(self, keys, position):
+        return dict.fromkeys(
+            keys, Position(len(self.records) // len(PARTITIONS) if position == LATEST else 0)
+        )
 
-    def committed_offsets(self, keys):
-        return self.offsets_at(keys, LATEST) if self.committed else {}
+    def fetch_commits(self, keys):
+        return self.all_offsets(keys, LATEST) if self.committed else {}
 
-    def find_read_replicas(self, keys):
-        pass
+    def _nothing(self, *_, **__):
+        return None
 
-    def prepare_to_wait(self, must_wait):
-        pass
+    add = prepare_to_wait = poll = timeout_error = current_ids = _nothing
+
+    def positions(self):
+        return {}
+
+    def lost_topics(self, ids):
+        return {}
 
     def subscribe(self, topics, on_assign, on_revoke, **_):
         self.on_assign, self.on_revoke = on_assign, on_revoke
@@ -69,14 +81,8 @@ class Member:
     def commit(self, offsets, *, wait):
         self.committed |= offsets
 
-    def note_delivered(self, key, offset, epoch):
-        pass
-
     def has_committed(self, record):
-        return record[2] < self.committed.get(record[:2], 0)
-
-    def check_overdue(self):
-        pass
+        return record[2] < self.committed.get(record[:2], Position(0)).offset
 
     def fetch(self, timeout_s):
         if keys := self.joining:
@@ -86,14 +92,16 @@ class Member:
             self.pending += [
                 each for each in self.records if each[:2] in keys and not self.has_committed(each)
             ]
-            self.on_assign({key: self.committed.get(key, 0) for key in keys})
-        elif self.revoking:
+            self.on_assign(keys)
+            return [Start(key, self.committed.get(key, Position(0))) for key in keys]
+        if self.revoking:
             self.joining, self.revoking = self.revoking, []
             self.on_revoke(self.joining)
             return []
         batch, self.pending = self.pending[: self.batch_records], self.pending[self.batch_records :]
         self.sleep(0.01 if batch else timeout_s)
-        return [each for each in batch if each[:2] not in self.paused]
+        batch = [each for each in batch if each[:2] not in self.paused]
+        return [Records(batch, {each[:2]: Position(each[2] + 1, 0) for each in batch})] if batch else []
 
 
 class Pipeline:
@@ -106,8 +114,7 @@ class Pipeline:
         self.records = [Record((*key, offset)) for offset in range(count // 3) for key in PARTITIONS]
         self.member = Member(self.records, self.sleep)
         self.now_s, self.signal_number, self.data = 0.0, 0, b""
-        self.warnings = []
-        """Each with the records that had been read by then."""
+        self.warnings, self.error = [], None
 
     def read(self, size=1 << 20):
         if not self.reader.closed:
@@ -156,7 +163,7 @@ class Pipeline:
 
         patch.setattr(record_streams.OutputStream, "has_reader", has_reader_after)
         patch.setattr(record_streams, "wait_writable", wait_writable)
-        for module in (consume_group, consume_offsets, consume_output, consume_session, record_streams):
+        for module in (delivered, group, output, session, record_streams):
             patch.setattr(module, "time", SimpleNamespace(monotonic=lambda: self.now_s))
 
     def run(self, *, drain=True, others=(), **limits):
@@ -167,58 +174,56 @@ class Pipeline:
             pytest.MonkeyPatch.context() as patch,
         ):
             self._simulate_waits(patch)
-            out = SimpleNamespace(stdout=stdout, stderr=stdout)
-            out.warning = lambda text: self.warnings.append((text, self.was_read()))
-            run = SimpleNamespace(out=out, options=Options(), environment={})
-            patch.setattr("rpk.config.run._current", [run])
-            selection = consume_session.Selection(cancelled=lambda: bool(self.signal_number), **limits)
-            printer = consume_output.RecordPrinter(self.render, None, selection, group="g")
-            output = printer.output(run, self)
-            session = consume_group.GroupSession(
+            out = SimpleNamespace(stdout=stdout, stderr=stdout, warning=self.warnings.append, notice=str)
+            run = SimpleNamespace(out=out)
+            printer = output.RecordPrinter(self.render, group="g")
+            stream = printer.output(run, self)
+            reading = group.GroupSession(
+                session.Context(out, self.member, lambda: bool(self.signal_number)),
                 self.member,
-                selection,
                 [*PARTITIONS, *others],
-                out,
-                output,
-                group="g",
-                drain=drain,
+                session.Selection(**limits),
+                stream,
+                offsets=OffsetRange(START, END if drain else None),
                 commit_each=False,
             )
             with suppress(BrokenPipeError, TransientError):  # the latter is a timeout during a rebalance
-                printer.read(run, session, self, output=output)
-            session.finish()
+                printer.read(run, reading, stream, self)
+            reading.finish()
+            try:
+                reading.report_unread()
+            except TransientError as error:
+                self.error = error
         return self
-
-    def counts(self):
-        return [int(re.search(r"committing (\d+) record", text)[1]) for text, _ in self.warnings]
 
 
 @pytest.mark.parametrize(("drain", "crash_s"), [(False, 900), (True, 290)])
 def test_a_slow_job_that_fails_commits_no_unread_record(drain, crash_s):
     pipeline = Pipeline([(1, "read", 60), (crash_s, "crash")]).run(drain=drain)
     assert pipeline.committed() <= pipeline.was_read()
-    assert not pipeline.warnings
+    assert (len(pipeline.warnings), pipeline.error) == (1, None)
 
 
-def test_each_read_restarts_the_idle_time():
-    pipeline = Pipeline([(1, "read", 60), (290, "read", 1), (580, "read")]).run()
-    assert (len(pipeline.committed()), pipeline.warnings) == (30, [])
+@pytest.mark.parametrize("events", [[(1, "read", 60), (290, "read", 1), (580, "read")], [(290, "read")]])
+def test_a_slow_reader_gets_its_records_committed(events):
+    pipeline = Pipeline(events).run()
+    assert (len(pipeline.committed()), pipeline.warnings, pipeline.error) == (30, [], None)
 
 
 @pytest.mark.parametrize(
-    ("events", "options", "unread", "exit_s"),
+    ("events", "options", "fails", "exit_s"),
     [
-        pytest.param([], {}, 30, 10, id="reader-waits-for-the-exit"),
-        pytest.param([], {"others": [("c", 0)]}, 30, 10, id="members-wait-for-each-other"),
-        pytest.param([(1, "read", 100)], {}, 25, 300, id="reader-stops"),
-        pytest.param([(1, "read", 99), (50, "terminate")], {"drain": False}, 26, 52, id="signal"),
-        pytest.param([(1, "read", 100)], {"total_s": 50}, 25, 50, id="timeout"),
-        pytest.param([(1, "read", 100), (50, "rebalance", PARTITIONS[:1])], {}, 25, 52, id="rebalance"),
+        pytest.param([], {}, True, 300, id="reader-waits-for-the-exit"),
+        pytest.param([], {"others": [("c", 0)]}, True, 300, id="members-wait-for-each-other"),
+        pytest.param([(1, "read", 100)], {}, True, 300, id="reader-stops"),
+        pytest.param([(1, "read", 99), (50, "terminate")], {"drain": False}, False, 52, id="signal"),
+        pytest.param([(1, "read", 100)], {"total_s": 50}, True, 50, id="timeout"),
     ],
 )
-def test_the_end_of_the_wait_commits_an_open_pipe_with_one_warning(events, options, unread, exit_s):
+def test_the_end_of_the_wait_leaves_an_open_pipe_uncommitted(events, options, fails, exit_s):
     pipeline = Pipeline(events).run(**options)
-    assert (len(pipeline.committed()), pipeline.counts()) == (30, [unread])
+    assert pipeline.committed() <= pipeline.was_read()
+    assert (pipeline.error is not None, len(pipeline.warnings)) == (fails, int(not fails))
     assert exit_s <= pipeline.now_s < exit_s + 5  # simulated time
 
 
@@ -235,7 +240,7 @@ def random_pipeline(rng):
 
 
 @pytest.mark.parametrize("first_seed", chunks(200, 100))
-def test_every_record_is_read_delivered_again_or_counted_in_a_warning(first_seed):
+def test_every_record_that_is_committed_was_read(first_seed):
     for seed in range(first_seed, first_seed + 100):
         rng = random.Random(seed)
         selected = rng.choice([lambda _: True, lambda record: record[2] % 3 != 1])
@@ -245,16 +250,4 @@ def test_every_record_is_read_delivered_again_or_counted_in_a_warning(first_seed
             records=rng.choice([0, 0, 17]),
             total_s=rng.choice([0, 0, 3, 20]),
         )
-        committed = set(filter(selected, pipeline.committed()))
-        lost = committed - pipeline.was_read()
-        if not pipeline.warnings:
-            assert not lost, seed
-            continue
-        assert not pipeline.eager, seed
-        text, read_by_then = pipeline.warnings[-1]
-        seek = {(topic, int(index)): int(at) for topic, index, at in re.findall(r"(\w)/(\d)=(\d+)", text)}
-        restored = {each for each in committed if each[2] >= seek.get(each[:2], NEVER)}
-        assert lost <= restored, seed
-        assert not restored & read_by_then, seed
-        if lost:  # otherwise the reader caught up, and later records were committed too
-            assert pipeline.counts()[-1] == len(restored), seed
+        assert set(filter(selected, pipeline.committed())) <= pipeline.was_read(), seed

@@ -13,9 +13,10 @@ from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.leaders import call_leaders
 from rpk.client.kafka.model import EARLIEST
 from rpk.client.kafka.topics import NewTopic
-from rpk.client.records import batch_consumer, stall_watch
+from rpk.client.records import batch_consumer
 from rpk.config.settings import Settings, Value
 from rpk.out.errors import TransientError
+from rpk.topic.consume import monitor
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.fakes.kafka import FakeBroker
 from tests.support.waiting import wait_until
@@ -44,7 +45,8 @@ def broker(tmp_path_factory):
 
 @pytest.fixture
 def rpk(invoke, broker, monkeypatch):
-    monkeypatch.setattr(stall_watch, "INTERVAL_S", 0.05)
+    monkeypatch.setattr(monitor, "TICK_S", 0.05)
+    monkeypatch.setattr(monitor, "INTERVAL_S", 0.05)
     monkeypatch.setenv("RPK_BROKERS", broker.bootstrap)
     return invoke
 
@@ -86,9 +88,7 @@ def test_consume_stops_at_the_damaged_batch(rpk, broker, kind, flags):
     topic = damaged_topic(broker, kind)
     result = rpk("topic", "consume", topic, "-o", ":end", "-f", "%o %v,", *flags)
     assert (result.status, result.stdout) == (1, "0 payload,1 payload,")
-    # If the preceding records came in an earlier poll, only the corrupt base offset is available to report.
-    offsets = (2, 2 + (1 << 32)) if kind == "base-offset" else (2,)
-    assert any(f"the records of {topic}/0 are damaged at offset {at}\n" in result.stderr for at in offsets)
+    assert f"the records of {topic}/0 are damaged at offset 2\n" in result.stderr
 
 
 @pytest.mark.parametrize("flags", [("-o", "0:2"), ("-n", "2"), ("-o", "0:2", "--print-control-records")])
@@ -107,7 +107,7 @@ def test_a_group_commits_up_to_the_damage_and_fails_there_again(rpk, broker, kin
 
 
 def test_an_idle_timeout_does_not_hide_damage(rpk, broker, monkeypatch):
-    monkeypatch.setattr(stall_watch, "INTERVAL_S", 1000)
+    monkeypatch.setattr(monitor, "TICK_S", 1000)
     topic = damaged_topic(broker, "long-batch")
     result = rpk("topic", "consume", topic, "-o", "2", "--idle-timeout", "100ms")
     assert result.status == 1

@@ -7,11 +7,13 @@ from unittest.mock import Mock
 import pytest
 
 from rpk.client.kafka.model import LATEST
+from rpk.client.records.leader_epochs import Position
 from rpk.out.errors import TransientError
 from rpk.out.output import Output
-from rpk.topic import consume_group
-from rpk.topic.consume_offsets import READER_IDLE_MAX_S
-from rpk.topic.consume_session import Selection
+from rpk.topic.consume import group as consume_group
+from rpk.topic.consume.delivered import READER_IDLE_MAX_S
+from rpk.topic.consume.session import Context, Selection
+from rpk.topic.offsets import END, START, OffsetRange
 
 KEY = ("jobs", 0)
 
@@ -23,17 +25,16 @@ def test_drain_outlasts_a_long_job_and_reports_a_stuck_member(monkeypatch, timeo
     now = Mock(return_value=100.0)
     monkeypatch.setattr(consume_group, "time", SimpleNamespace(monotonic=now))
     out = Output(stderr=io.StringIO(), environment={})
-    member = Mock(
-        offsets_at=lambda _, at: {KEY: 20 if at == LATEST else 0}, committed_offsets=lambda _: {KEY: 2}
-    )
+    member = Mock(group="workers", positions=dict, fetch_commits=lambda _: {KEY: Position(2)})
+    monitor = Mock()
+    monitor.cluster.all_offsets = lambda _, at: {KEY: Position(20 if at == LATEST else 0)}
     session = consume_group.GroupSession(
+        Context(out, monitor),
         member,
-        Selection(total_s=timeout_s),
         [KEY],
-        out,
+        Selection(total_s=timeout_s),
         Mock(),
-        group="workers",
-        drain=True,
+        offsets=OffsetRange(START, END),
         commit_each=False,
     )
     for waited_s, notices in ((0, 0), (59, 0), (60, 1), (healthy_s, 1)):

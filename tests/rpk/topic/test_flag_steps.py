@@ -7,11 +7,13 @@ from typing import get_args
 
 import pytest
 
-from rpk.client.records import batch_consumer, consumer
+from rpk.client.records import batch_consumer, consumer, source
 from rpk.client.records.librdkafka import ConsumerOptions
-from rpk.topic import consume, consume_plan, consume_run, produce, produce_plan
+from rpk.topic import produce, produce_plan
+from rpk.topic.consume import command as consume
+from rpk.topic.consume import plan, run
 
-GROUP_OPTIONS = {"group", "balancer", "reset_to_end"}
+GROUP_OPTIONS = {"group", "balancer"}
 READ_AHEAD_OPTIONS = {"prefetch_bytes", "prefetch_records"}
 NOT_FOR_BATCHES = GROUP_OPTIONS | READ_AHEAD_OPTIONS
 
@@ -22,15 +24,15 @@ def unread(holder, variable, *modules):
 
 
 def test_each_flag_is_read():
-    assert not unread(consume.ConsumeFlags, "flags", consume_plan, consume_run), "use it in consume_plan.py"
+    assert not unread(consume.ConsumeFlags, "flags", plan, run), "use it in consume/plan.py"
     assert not unread(produce.ProduceFlags, "flags", produce_plan), "use it in produce_plan.py"
 
 
 def test_each_consumer_option_reaches_every_consumer():
-    assert not unread(ConsumerOptions, "options", consumer), (
+    assert not unread(ConsumerOptions, "options", consumer, source), (
         "apply it in RecordConsumer, which groups use too"
     )
-    assert unread(ConsumerOptions, "options", batch_consumer) == NOT_FOR_BATCHES, (
+    assert unread(ConsumerOptions, "options", batch_consumer, source) == NOT_FOR_BATCHES, (
         "apply it in BatchConsumer, or add it to NOT_FOR_BATCHES"
     )
 

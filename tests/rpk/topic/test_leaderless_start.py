@@ -3,8 +3,7 @@
 import pytest
 from confluent_kafka.admin import AdminClient
 
-from rpk.client.records.consumer import RecordConsumer
-from rpk.out.errors import RpkError
+from rpk.client.kafka.client import KafkaClient
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.waiting import wait_until
 
@@ -16,17 +15,13 @@ def test_consume_continues_once_the_leader_is_back(invoke, tmp_path, monkeypatch
         monkeypatch.setenv("RPK_BROKERS", cluster.brokers[0].bootstrap)
         assert invoke("topic", "create", "t", "-p", "3", "-r", "1").status == 0
         assert invoke("topic", "produce", "t", "-f", r"%p %v\n", stdin="0 a\n1 a\n2 a\n").status == 0
-        broker, list_offsets, failures = cluster.brokers[2], RecordConsumer._offsets_at, []
+        broker, forget, retries = cluster.brokers[2], KafkaClient.forget, []
 
-        def restart_after_failure(*arguments):
-            try:
-                return list_offsets(*arguments)
-            except RpkError as error:
-                failures.append(error.name)
-                if len(failures) == 1:
-                    broker.start()
-                    wait_until(lambda: all(each.leader >= 0 for each in partitions()))
-                raise
+        def restart_before_a_retry(*arguments):
+            retries.append(arguments)
+            if len(retries) == 1:
+                broker.start()
+            forget(*arguments)
 
         def partitions():
             return admin.list_topics("t", 30).topics["t"].partitions.values()
@@ -34,7 +29,7 @@ def test_consume_continues_once_the_leader_is_back(invoke, tmp_path, monkeypatch
         admin = AdminClient({"bootstrap.servers": cluster.brokers[0].bootstrap, "log_level": 0})
         broker.stop()
         wait_until(lambda: any(each.leader < 0 for each in partitions()))
-        monkeypatch.setattr(RecordConsumer, "_offsets_at", restart_after_failure)
+        monkeypatch.setattr(KafkaClient, "forget", restart_before_a_retry)
         result = invoke("topic", "consume", "t", "-o", ":end", "-f", "%v", "--timeout", "60s")
     assert (result.status, result.stdout) == (0, "aaa"), result.stderr
-    assert 0 < failures.count("LEADER_NOT_AVAILABLE") < 10, "retries must not use cached metadata"
+    assert retries

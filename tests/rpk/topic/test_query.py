@@ -121,8 +121,8 @@ def loaded(monkeypatch, tmp_path):
             raise NotFound(f"topic {name} does not exist")
         return SimpleNamespace(name=name, partitions=[SimpleNamespace(index=0, leader_epoch=0)])
 
-    def records(_run, partitions, *_, **_options):
-        read.append(partitions[0][0])
+    def records(_run, topic, *_, **_options):
+        read.append(topic.name)
         yield 0, [Row(0, 0, 0, b"key", read[-1].encode(), ())]
 
     monkeypatch.setattr(query, "_topic", topic)

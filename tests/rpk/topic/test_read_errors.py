@@ -13,8 +13,8 @@ from engine.model.health_entries import DAMAGED, Entry
 from engine.storage.scrubber import UNREADABLE_WAIT_S
 from rpk.client import admin
 from rpk.client.kafka.model import EARLIEST
-from rpk.client.records import batch_consumer, stall_watch, verdicts
-from rpk.topic import consume_watch
+from rpk.client.records import batch_consumer, verdicts
+from rpk.topic.consume import monitor
 from tests.support.fakes.kafka import FakeBroker
 
 pytestmark = pytest.mark.integration
@@ -37,9 +37,10 @@ def batch(offset):
 @pytest.fixture
 def consume(invoke, monkeypatch):
     """Read two records. The second gives storage errors until the health was read several times, then `outcome`."""
-    monkeypatch.setattr(stall_watch, "INTERVAL_S", 0.05)
+    monkeypatch.setattr(monitor, "TICK_S", 0.05)
+    monkeypatch.setattr(monitor, "INTERVAL_S", 0.05)
     monkeypatch.setattr(batch_consumer, "STUCK_MAX_S", 0.2)
-    monkeypatch.setattr(consume_watch, "OUTAGE_S", 3.0)
+    monkeypatch.setattr(monitor, "OUTAGE_S", 3.0)
     monkeypatch.setattr(verdicts, "INTERVAL_S", 0.1)
 
     def run(flags, outcome, *, damaged="kafka/t/0", down=()):

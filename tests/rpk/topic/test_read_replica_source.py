@@ -5,7 +5,7 @@ import requests
 
 from engine.controller.tables import topics
 from rpk.client.kafka import model
-from rpk.topic import consume_watch
+from rpk.topic.consume import monitor
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.waiting import wait_until
 
@@ -50,7 +50,7 @@ def test_client_and_engine_agree_on_the_epoch():
 
 @pytest.mark.soak
 def test_readers_of_a_stale_replica_get_its_records_and_fail(tmp_path, invoke, home, monkeypatch):
-    monkeypatch.setattr(consume_watch, "QUIET_INTERVAL_S", 0.5)
+    monkeypatch.setattr(monitor, "INTERVAL_S", 0.5)
     (bucket := tmp_path / "bucket").mkdir()
     (own_bucket := tmp_path / "own").mkdir()
     cluster = {

@@ -3,7 +3,7 @@
 import pytest
 
 from rpk.config.run import Options, Run
-from rpk.topic.consume_exec import seek_command
+from rpk.topic.consume.jobs import seek_command
 
 
 @pytest.mark.parametrize(

@@ -27,12 +27,11 @@ def test_ranges(rpk, numbers, offset, expected):
 
 
 @pytest.mark.smoke
-@pytest.mark.parametrize(("later", "found"), [(20, 2), (80, 1)], ids=["12 MB", "48 MB"])
-def test_only_a_full_scan_reads_far_past_a_time_range_that_is_in_order(rpk, new_topic, later, found):
+def test_a_time_range_is_searched_to_the_end_of_the_log(rpk, new_topic):
     topic, times = new_topic(), "1000000000000:1000000001000"
-    data = b"".join(b"%d %b\n" % (10**12 + 1000 * second, b"x" * 600_000) for second in (*range(later), 0))
+    data = b"".join(b"%d %b\n" % (10**12 + 1000 * second, b"x" * 600_000) for second in (*range(80), 0))
     rpk.produce(topic, data, "-f", r"%d %v\n", "-z", "none", "-o", "")
-    for count, *flags in ((found,), (2, "--full-scan")):
+    for count, *flags in ((2,), (1, "--full-scan=false")):
         assert rpk("consume", topic, "-o", f"@{times}", "-f", "%p", *flags) == (b"0" * count, "")
         assert rpk("consume", topic, "-o", f"@{times}", "-f", "%[", *flags) == (
             b"0" * count,
@@ -41,6 +40,16 @@ def test_only_a_full_scan_reads_far_past_a_time_range_that_is_in_order(rpk, new_
         rows, _ = rpk("query", f"select count(*) from {topic}", "-o", f"@{times}", "--no-headers", *flags)
         report, _ = rpk("analyze", topic, "-t", times, "--format", "json", *flags)
         assert int(rows) == json.loads(report)["summary"]["batches_per_second"] == count
+
+
+@pytest.mark.smoke
+def test_the_search_passes_records_from_a_time_when_the_broker_set_the_timestamps(rpk, new_topic):
+    topic = new_topic()
+    arguments = ("consume", topic, "-o", "@1000000000000:1000000000001", "-f", "%v")
+    for kind, value in (("CreateTime", "a"), ("LogAppendTime", "b"), ("CreateTime", "c")):
+        rpk("alter-config", topic, "--set", f"message.timestamp.type={kind}")
+        rpk.produce(topic, f"1000000000000 {value}\n".encode(), "-f", r"%d %v\n")
+    assert rpk(*arguments)[0] == b"ac"
 
 
 @pytest.mark.smoke
@@ -209,10 +218,8 @@ def test_translate(rpk, numbers):
     stdout, stderr = rpk("consume", numbers, "-o", ":3", "--translate", "sed s/^/v/", "-f", r"%o %v\n")
     assert stdout == b"0 v0\n1 v1\n2 v2\n"
     stdout, stderr = rpk("consume", numbers, "-o", ":3", "--translate", "grep -v 1", "-f", "ndjson", status=1)
-    items = [json.loads(line) for line in stdout.splitlines()]
-    assert [item["value"] for item in items] == ["0", "1", "2"]
-    assert ["value_error" in item for item in items] == [False, True, False]
-    assert "1 of 3 values" in stderr
+    assert [json.loads(line)["value"] for line in stdout.splitlines()] == ["0"]
+    assert "at offset 1" in stderr
 
 
 @pytest.mark.smoke

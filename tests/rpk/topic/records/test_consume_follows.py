@@ -1,13 +1,15 @@
 """A read without an end follows added partitions and new matching topics."""
 
 import signal
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 import pytest
 
 from rpk.client.kafka.client import connect
+from rpk.client.records.cluster import Cluster
+from rpk.client.records.librdkafka import ConsumerOptions
 from rpk.config.run import Run
-from rpk.topic.consume_follow import TopicFollower
+from rpk.topic.consume.probe import Prober, Report
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
 pytestmark = pytest.mark.integration
@@ -82,9 +84,10 @@ def test_a_group_that_starts_at_the_end_reads_new_partitions_from_their_start(rp
 @pytest.mark.parametrize(("pattern", "is_followed"), [(".*_offsets", False), ("__consumer_offsets", True)])
 def test_an_internal_topic_is_followed_only_on_request(rpk, topic, pattern, is_followed):
     rpk.consume(topic, "-g", topic)
-    follower = TopicFollower(Run(environment=rpk.environment), [pattern], [], regex=True)
-    assert (bool(follower.search_now()), follower.problem) == (is_followed, None)
-    follower.close()
+    run, report = Run(environment=rpk.environment), Report(wanted={}, started_s=0, is_thorough=False)
+    with closing(Cluster(run)) as cluster:
+        Prober(run, cluster, ConsumerOptions(), [pattern]).list_partitions(report)
+    assert (bool(report.followed), report.problem) == (is_followed, None)
 
 
 @pytest.mark.parametrize("flags", ["", "--print-control-records", "-g {}", "-g {} --balancer range"])
@@ -104,14 +107,30 @@ def test_a_deleted_new_match_does_not_end_the_read(rpk, topic, tmp_path, flags):
     assert path.read_text().split() == ["first", "matched", "recreated"]
 
 
+def recreate(rpk, reader, topic, values):
+    reader.send_signal(signal.SIGSTOP)
+    rpk("delete", topic)
+    rpk("create", topic)
+    rpk.produce(topic, values)
+    reader.send_signal(signal.SIGCONT)
+
+
+@pytest.mark.parametrize("stop", ["--idle-timeout 2s", "-n 2"])
 @pytest.mark.parametrize("flags", ["", "--print-control-records", "-g {}"])
-def test_a_topic_that_is_recreated_between_two_probes_is_reported(rpk, topic, tmp_path, flags):
-    path = tmp_path / "printed"
-    with reading(rpk, path, "--regex", topic, "--idle-timeout", "2s", *flags.format(topic).split()) as reader:
-        reader.send_signal(signal.SIGSTOP)
-        rpk("delete", topic)
-        rpk("create", topic)
-        rpk.produce(topic, b"skipped\nsecond\n")
-        reader.send_signal(signal.SIGCONT)
-        reader.wait(WAIT_SECONDS_MAX)
-        assert reader.stderr.read().decode().count(f"topic {topic} was recreated during the read") == 1
+def test_a_recreated_topic_fails_the_read(rpk, topic, tmp_path, flags, stop):
+    with reading(rpk, tmp_path / "printed", topic, *stop.split(), *flags.format(topic).split()) as reader:
+        recreate(rpk, reader, topic, b"a\nb\nc\n")
+        assert reader.wait(WAIT_SECONDS_MAX) == 5
+        assert f"topic {topic} was recreated while it was being read" in reader.stderr.read().decode()
+    assert rpk.consume(topic, "-g", topic, "-f", "%v") == b"abc"
+
+
+@pytest.mark.parametrize("flags", ["", "--print-control-records", "-g {}", "-g {} --balancer range"])
+def test_a_new_match_that_is_recreated_between_two_probes_is_read_from_its_start(rpk, topic, tmp_path, flags):
+    path, late = tmp_path / "printed", f"{topic}-new"
+    with reading(rpk, path, "--regex", f"{topic}.*", *flags.format(topic).split()) as reader:
+        rpk("create", late)
+        rpk.produce(late, b"matched\n")
+        wait_until(lambda: "matched" in path.read_text())
+        recreate(rpk, reader, late, b"one\ntwo\n")
+        wait_until(lambda: path.read_text().split()[-2:] == ["one", "two"])

@@ -20,7 +20,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from rpk.topic import consume_watch
+from rpk.topic.consume import monitor
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.fakes.one_schema_registry import OneSchemaRegistry
 from tests.support.seeds import seeds
@@ -116,9 +116,7 @@ def read_until(stream, text):
 
 
 @pytest.mark.parametrize(("width", "unbuffered"), [(200, "1"), (30_000, "")])
-def test_sigterm_on_a_full_pipe_commits_exactly_the_complete_records(
-    cli, broker, monkeypatch, width, unbuffered
-):
+def test_sigterm_on_a_full_pipe_commits_no_unread_record(cli, broker, monkeypatch, width, unbuffered):
     monkeypatch.setitem(cli.environment, "PYTHONUNBUFFERED", unbuffered)
     topic = filled_topic(broker, 300_000 // width, width=width)
     with consuming(cli, topic, "-g", topic, "-f", "value") as process:
@@ -127,40 +125,36 @@ def test_sigterm_on_a_full_pipe_commits_exactly_the_complete_records(
         assert process.wait(WAIT_SECONDS_MAX) == 143
         output = process.stdout.read()
     assert len(output) <= 16 * os.sysconf("SC_PAGE_SIZE")
-    assert committed(broker, topic) == [len(complete_lines(output))]
+    assert committed(broker, topic) == [0]
 
 
-@pytest.mark.parametrize("flags", [(), ("--timeout", "6s")])
-def test_a_caller_that_reads_after_the_exit_advances_the_group(cli, broker, flags):
+def test_a_caller_that_reads_only_after_the_exit_does_not_advance_the_group(cli, broker):
     topic = filled_topic(broker, 5)
-    with consuming(cli, topic, "-g", topic, "-n", "3", "-f", "value", *flags) as process:
-        assert process.wait(WAIT_SECONDS_MAX) == 0
+    with consuming(cli, topic, "-g", topic, "-n", "3", "-f", "value", "--timeout", "4s") as process:
+        assert process.wait(WAIT_SECONDS_MAX) == 3
         assert complete_lines(process.stdout.read()) == [0, 1, 2]
-        (warning,) = process.stderr.read().splitlines()
-    assert b"committing 3 records" in warning
-    assert committed(broker, topic) == [3]
+        assert b"were not read from the pipe" in process.stderr.read()
+    assert committed(broker, topic) == [0]
 
 
-@pytest.mark.parametrize("event", ["signal", "rebalance"])
-def test_the_printed_seek_restores_exactly_the_unread_records(cli, broker, event):
-    topics = [filled_topic(broker, 20, partitions=2, width=986) for _ in range(2)]
-    arguments = (*topics, "-g", topics[0], "-o", ":end", "-f", r"%t%v\n")  # 1,000 bytes a line
-    with consuming(cli, *arguments) as process:
-        wait_until_full(process.stdout)
-        assert len(process.stdout.read(5000)) == 5000
-        if event == "rebalance":
-            cli("consume", *arguments)
-        else:
-            process.terminate()
-        assert process.wait(WAIT_SECONDS_MAX) == (143 if event == "signal" else 0)
-        unread = process.stdout.read()
-        (warning,) = (line for line in process.stderr.read().decode().splitlines() if "group seek" in line)
-    assert "committing 35 records" in warning
-    assert cli("consume", *arguments) == (b"", "")
-    seek = shlex.split(warning.rpartition(": rpk ")[2])
-    subprocess.run([cli.forked_program, *seek], env=cli.environment, check=True)
-    restored, stderr = cli("consume", *arguments)
-    assert (sorted(restored.split()), stderr) == (sorted(unread.split()), "")
+def test_a_rebalance_hands_over_the_records_that_are_unread_in_a_pipe(cli, broker):
+    topic = filled_topic(broker, 40, partitions=2, width=999)
+    arguments = (topic, "-g", topic, "-f", "value", "--balancer", "range", *SHORT_SESSION)
+    with consuming(cli, *arguments) as first:
+        wait_until_full(first.stdout)
+        with consuming(cli, *arguments, "-n", "20") as second:
+            printed, _ = second.communicate(timeout=WAIT_SECONDS_MAX)
+        read_until(first.stderr, b"they are not committed")
+    assert complete_lines(printed) in (list(range(0, 40, 2)), list(range(1, 40, 2)))
+    assert sorted(committed(broker, topic, 2)) == [0, 20]
+
+
+def test_a_failed_translation_is_neither_run_nor_committed(cli, broker):
+    topic = filled_topic(broker, 4)
+    arguments = ("consume", topic, "-g", topic, "-o", ":end", "-f", "value", "--exec", "cat")
+    stdout, stderr = cli(*arguments, "--translate", "grep -v 2", status=1)
+    assert (stdout, committed(broker, topic)) == (b"0\n1\n", [2])
+    assert f"--translate command failed for {topic}/0 at offset 2" in stderr
 
 
 @pytest.mark.parametrize("flag", ["--use-schema-registry", "--display"])
@@ -306,22 +300,22 @@ def test_two_members_drain_a_group_together(cli, broker, balancer):
     assert set(complete_lines(output + rest + second)) == set(range(600))
 
 
-@pytest.mark.parametrize("in_group", [False, True])
-def test_records_trimmed_during_a_read_fail_it(cli, broker, in_group):
-    """The topic is larger than what the consumer prefetches."""
+@pytest.mark.parametrize("has_end", [True, False])
+@pytest.mark.parametrize("flags", ["", "--print-control-records", "-g {}"])
+def test_records_trimmed_during_a_read_fail_it(cli, broker, flags, has_end):
+    """The topic is larger than what the consumer prefetches. A read without an end stops, to report the loss."""
     topic = filled_topic(broker, 800, width=100_000)
-    arguments = (topic, "-o", ":end", "-f", "value", *(("-g", topic) if in_group else ()))
+    arguments = (topic, "-o", ":end" if has_end else "start", "-f", "value", *flags.format(topic).split())
     with consuming(cli, *arguments) as process:
         wait_until_full(process.stdout)
         cli("trim-prefix", topic, "-o", "799", "--no-confirm")
         stdout, stderr = process.communicate(timeout=WAIT_SECONDS_MAX)
     assert process.returncode == 1
     assert b"records were deleted before they were read" in stderr
-    if in_group:
-        first_lost = stdout.count(b"\n")
-        stdout, warning = cli("consume", *arguments, status=1)
-        assert f"offsets {first_lost} to 798 of {topic}/0 were deleted" in warning
-    assert stdout.endswith(b"0799\n")
+    assert stdout.endswith(b"0799\n") == has_end
+    assert b"offsets %d to 798 of" % (stdout.count(b"\n") - has_end) in stderr
+    if "-g" in flags:
+        assert committed(broker, topic) == [799 + has_end]
 
 
 @pytest.mark.parametrize(("start", "remaining"), [(4, b"4\n"), (5, b"")])
@@ -336,12 +330,14 @@ def test_deleted_unread_records_fail_only_the_next_consume_of_the_group(cli, bro
     assert cli(*arguments) == (b"", "")
 
 
-def test_a_deleted_start_offset_is_reported(cli, broker):
+def test_a_deleted_start_offset_is_refused(cli, broker):
     topic = filled_topic(broker, 5)
     cli("trim-prefix", topic, "-o", "4", "--no-confirm")
-    stdout, stderr = cli("consume", topic, "-o", "2:end", "-f", "value")
-    assert stdout == b"4\n"
-    assert f"offsets 2 to 3 of {topic}/0 have been deleted" in stderr
+    for command in (("consume", topic), ("query", f"from {topic}")):
+        stdout, stderr = cli(*command, "-o", "2:end", status=1)
+        assert stdout == b""
+        assert f"offsets 2 to 3 of {topic}/0 have been deleted" in stderr
+    assert cli("consume", topic, "-o", "0:end", "-f", "value") == (b"4\n", "")
 
 
 def test_a_following_member_commits_past_transaction_markers(cli, broker):
@@ -397,7 +393,7 @@ def test_a_deleted_topic_ends_the_read(cli, broker, flags):
 
 
 def test_a_dead_broker_is_an_error_despite_idle_timeout(invoke, broker, monkeypatch):
-    monkeypatch.setattr(consume_watch, "OUTAGE_S", 1.0)
+    monkeypatch.setattr(monitor, "OUTAGE_S", 1.0)
     topic = filled_topic(broker, 1)
     kill = f"kill -KILL {broker.pid}"
     result = invoke(

@@ -8,7 +8,6 @@ from contextlib import closing
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from rpk.client.records.leader_epochs import NO_EPOCH, EpochHistory, Position
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.data.sample_records import produce
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
@@ -105,8 +104,40 @@ def test_an_offset_after_a_transaction_marker_has_an_epoch(log):
     assert (log.committed().offset, log.committed().leader_epoch) == (5, 0)
 
 
-def test_an_offset_is_committed_with_the_epoch_that_reached_it():
-    history = EpochHistory()
-    for offset, epoch in ((5, 1), (6, 1), (9, 4)):
-        history.note(Position(offset, epoch))
-    assert [history.epoch_at(offset) for offset in (4, 6, 9, 12)] == [NO_EPOCH, 1, 4, 4]
+@pytest.mark.parametrize("flags", [(), ("--print-control-records",)])
+def test_a_read_from_the_end_resumes_at_a_truncation_before_its_first_record(log, tmp_path, flags):
+    log.save()
+    log.produce("lost", 5)
+    with log.cli.start("consume", log.topic, "-o", "end", "-n", "8", "-f", "value", "-v", *flags) as reader:
+        try:
+            next(line for line in reader.stderr if b"bounds" in line)
+            reader.send_signal(signal.SIGSTOP)
+            log.truncate()
+            new = log.produce("new", 8)
+            reader.send_signal(signal.SIGCONT)
+            printed, _ = reader.communicate(timeout=WAIT_SECONDS_MAX)
+        finally:
+            reader.kill()
+    assert printed.decode().split() == new
+
+
+@pytest.mark.parametrize("keeps_metadata", [False, True])
+def test_a_stale_epoch_in_the_commit_of_another_client_repeats_no_record(log, keeps_metadata):
+    log.cli.consume(log.topic, "-g", log.topic)
+    earlier = log.committed()
+    log.broker.kill()
+    log.broker.start()
+    log.produce("done", 4)
+    assert int(log.cli.consume(log.topic, "-o", "6:7", "-f", "%e")) > earlier.leader_epoch
+    with log.group() as group:
+        commit = TopicPartition(log.topic, 0, 7, earlier.metadata * keeps_metadata, earlier.leader_epoch)
+        group.commit(offsets=[commit], asynchronous=False)
+    assert log.cli("consume", log.topic, "-g", log.topic, "-o", ":end") == (b"", "")
+
+
+def test_a_commit_past_the_end_is_refused_and_kept(log):
+    with log.group() as group:
+        group.commit(offsets=[TopicPartition(log.topic, 0, 50)], asynchronous=False)
+    printed, errors = log.cli("consume", log.topic, "-g", log.topic, "-o", ":end", status=1)
+    assert (printed, log.committed().offset) == (b"", 50)
+    assert f"rpk group seek {log.topic}" in errors

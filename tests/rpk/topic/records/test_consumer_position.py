@@ -8,23 +8,30 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
+from rpk.client.records.cluster import Cluster
+from rpk.client.records.consumer import RecordConsumer
 from rpk.client.records.group_consumer import GroupConsumer
+from rpk.client.records.leader_epochs import Position
+from rpk.client.records.librdkafka import ConsumerOptions
+from rpk.client.records.source import End, Records, Truncation
 from rpk.config.run import Run
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.integration
 
 
+def records_in(events):
+    return [record for event in events if isinstance(event, Records) for record in event.records]
+
+
+def ends_in(events):
+    return {event.key: event.position.offset for event in events if isinstance(event, End)}
+
+
 def read_to(consumer, key, end):
-    values = []
-
-    def has_reached():
-        values.extend(record.value() for record in consumer.fetch(0))
-        return consumer.reached.get(key) == end
-
-    wait_until(has_reached)
-    return values
+    events = []
+    wait_until(lambda: events.extend(consumer.fetch(0)) or ends_in(events).get(key) == end)
+    return [record.value() for record in records_in(events)]
 
 
 def test_the_record_after_the_end_of_a_partition_is_read(rpk, new_topic):
@@ -32,8 +39,9 @@ def test_the_record_after_the_end_of_a_partition_is_read(rpk, new_topic):
     key = topic, 0
     rpk.produce(topic, b"first\n")
     options = ConsumerOptions(waiting_fetch_wait_ms=100)
-    with closing(RecordConsumer(Run(environment=rpk.environment), options)) as consumer:
-        consumer.assign({key: 0})
+    run = Run(environment=rpk.environment)
+    with closing(Cluster(run)) as cluster, closing(RecordConsumer(run, cluster, options)) as consumer:
+        consumer.add({key: Position(0)})
         assert read_to(consumer, key, 1) == [b"first"]
         assert consumer.positions() == {key: 1}
         rpk.produce(topic, b"second\n")
@@ -44,7 +52,7 @@ def test_the_record_after_the_end_of_a_partition_is_read(rpk, new_topic):
 def test_a_partition_retained_in_a_cooperative_rebalance_resumes_at_its_end(rpk, new_topic):
     """librdkafka itself pauses and resumes that partition, at a position that rpk does not set."""
     topic = new_topic(2)
-    records, assignments = [], []
+    events, assignments = [], []
 
     def produce():
         for partition in "01":
@@ -52,23 +60,31 @@ def test_a_partition_retained_in_a_cooperative_rebalance_resumes_at_its_end(rpk,
 
     def join():
         run, options = Run(environment=rpk.environment), ConsumerOptions(group=topic)
-        member = stack.enter_context(closing(GroupConsumer(run, options, session_timeout_s=6)))
+        cluster = stack.enter_context(closing(Cluster(run)))
+        member = stack.enter_context(closing(GroupConsumer(run, cluster, options, session_timeout_s=6)))
         member.subscribe(
-            [topic], assignments.extend, lambda keys: member.commit(dict.fromkeys(keys, 1), wait=True)
+            [topic],
+            assignments.extend,
+            lambda keys: member.commit(dict.fromkeys(keys, Position(1)), wait=True),
         )
         members.append(member)
 
     def fetch():
-        records.extend((each.partition(), each.offset()) for member in members for each in member.fetch(0))
+        events.extend(each for member in members for each in member.fetch(0))
 
     with ExitStack() as stack:
         members = []
         produce()
         join()
-        wait_until(lambda: fetch() or len(members[0].reached) == 2)
+        wait_until(lambda: fetch() or len(ends_in(events)) == 2)
         join()
         wait_until(lambda: fetch() or len(assignments) == 3)
         produce()
-        wait_until(lambda: fetch() or [list(each.reached.values()) for each in members] == [[2], [2]])
-        assert [each.truncations for each in members] == [[], []]
-    assert sorted(records) == [(0, 0), (0, 1), (1, 0), (1, 1)]
+        wait_until(lambda: fetch() or [list(each.positions().values()) for each in members] == [[2], [2]])
+    assert not any(isinstance(each, Truncation) for each in events)
+    assert sorted((each.partition(), each.offset()) for each in records_in(events)) == [
+        (0, 0),
+        (0, 1),
+        (1, 0),
+        (1, 1),
+    ]

@@ -5,8 +5,8 @@ import pytest
 
 from rpk.client.records.librdkafka import FETCH_WAIT_MS as LONG
 from rpk.client.records.librdkafka import SHORT_FETCH_WAIT_MS as SHORT
-from rpk.topic import consume_session
-from rpk.topic.consume_session import Selection
+from rpk.topic.consume import session
+from rpk.topic.consume.session import Selection
 
 
 @pytest.fixture
@@ -64,7 +64,7 @@ def test_a_read_that_waits_after_all_continues_with_the_long_wait(invoke, rpk, n
         return consumer(config)
 
     monkeypatch.setattr(confluent_kafka, "Consumer", producing)
-    monkeypatch.setattr(consume_session, "LONG_IDLE_S", 0.0)
+    monkeypatch.setattr(session, "LONG_IDLE_S", 0.0)
     done = invoke(
         "topic",
         "consume",

@@ -5,7 +5,8 @@ import subprocess
 
 import pytest
 
-from rpk.topic import consume, produce
+from rpk.topic import produce
+from rpk.topic.consume import command as consume
 
 pytestmark = pytest.mark.smoke
 

@@ -10,8 +10,10 @@ import pytest
 
 from rpk.client.kafka.client import connect
 from rpk.client.records import group_consumer
-from rpk.client.records.consumer import ConsumerOptions, RecordConsumer
+from rpk.client.records.cluster import Cluster
+from rpk.client.records.consumer import RecordConsumer
 from rpk.client.records.group_consumer import GroupConsumer
+from rpk.client.records.librdkafka import ConsumerOptions
 from rpk.config.run import Run
 from tests.support.brokers.delaying_relay import DelayingRelay
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
@@ -27,8 +29,9 @@ SESSION_S = 4 * WAIT_SECONDS_MAX
 
 @pytest.fixture(autouse=True)
 def long_timeouts(monkeypatch):
-    for name in ("_REQUEST_S", "_MEMBER_ID_S", "_LEAVE_S"):
+    for name in ("REQUEST_S", "_MEMBER_ID_S", "_LEAVE_S"):
         monkeypatch.setattr(group_consumer, name, WAIT_SECONDS_MAX)
+    monkeypatch.setattr("rpk.client.records.cluster.REQUEST_S", WAIT_SECONDS_MAX)
     monkeypatch.setattr(group_consumer, "_HEARTBEAT_S", 0.1)
 
 
@@ -37,7 +40,11 @@ def member(rpk, topic, **environment):
     """Join the group that has the topic's name. Yields a function that polls and returns all assignments so far."""
     run = Run(environment=rpk.environment | environment)
     assignments = []
-    with closing(GroupConsumer(run, ConsumerOptions(group=topic), session_timeout_s=SESSION_S)) as consumer:
+    options = ConsumerOptions(group=topic)
+    with (
+        closing(Cluster(run)) as cluster,
+        closing(GroupConsumer(run, cluster, options, session_timeout_s=SESSION_S)) as consumer,
+    ):
 
         def poll():
             consumer.fetch(0)
@@ -130,12 +137,12 @@ def test_a_second_callback_within_the_close_never_returns_to_the_library(rpk, ne
 
 CLOSE_THAT_HOLDS_THE_GIL = """
 import ctypes
-from rpk.client.records import consumer, group_consumer
+from rpk.client.records import cluster, consumer, group_consumer, librdkafka
 from rpk.config.run import Run
 
 group_consumer._CLOSE_MAX_S = 0.5
 consumer.RecordConsumer.close = lambda _: ctypes.PyDLL(None).pause()
-group_consumer.GroupConsumer(Run(), consumer.ConsumerOptions(group="stuck")).close()
+group_consumer.GroupConsumer(Run(), cluster.Cluster(Run()), librdkafka.ConsumerOptions(group="stuck")).close()
 """
 
 

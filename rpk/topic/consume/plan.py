@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.records.librdkafka import FETCH_WAIT_MS, SHORT_FETCH_WAIT_MS, ConsumerOptions
@@ -10,10 +11,9 @@ from rpk.config.durations import parse_duration
 from rpk.config.lists import comma_separated
 from rpk.out.colour import is_terminal
 from rpk.out.errors import UsageError
-from rpk.topic import consume_watch
-from rpk.topic.consume_flags import BALANCERS, ConsumeFlags
-from rpk.topic.consume_output import RecordPrinter
-from rpk.topic.consume_session import Selection
+from rpk.topic.consume.flags import BALANCERS, ConsumeFlags
+from rpk.topic.consume.output import RecordPrinter
+from rpk.topic.consume.session import Selection
 from rpk.topic.filters import compile_filters
 from rpk.topic.offsets import END, START, OffsetRange, Position, parse_offset_range
 from rpk.topic.record_formats import refuse_file_name, writer_for
@@ -37,7 +37,8 @@ class Plan(NamedTuple):
     partitions: list[int]
     offsets: OffsetRange
     options: ConsumerOptions
-    printing: RecordPrinter
+    selection: Selection
+    printer: RecordPrinter
     session_timeout_s: float
     needs_batches: bool
 
@@ -51,8 +52,11 @@ def plan(run: Run, flags: ConsumeFlags) -> Plan:
     refuse_file_name("--format", flags.format)
     offsets = parse_offset_range(flags.offset, int(time.time() * 1000))
     partitions = _partitions(flags.partitions or ())
-    printing, needs_batches = _printer(run, flags, offsets)
-    options = _consumer_options(run, flags, offsets, is_filtered=printing.selection.predicate is not None)
+    printer, needs_batches = _printer(run, flags)
+    selection = _selection(run, flags)
+    if flags.group:
+        _check_group_flags(flags, offsets)
+    options = _consumer_options(run, flags, offsets, is_filtered=selection.predicate is not None)
     if flags.tail is not None:
         offsets = _with_tail(offsets, flags.tail)
     if flags.group and needs_batches:
@@ -60,7 +64,7 @@ def plan(run: Run, flags: ConsumeFlags) -> Plan:
             "--group cannot be combined with printing transaction markers, attributes, producer IDs or watermarks",
             hint="omit --group to read batches directly",
         )
-    return Plan(flags, partitions, offsets, options, printing, session_timeout_s, needs_batches)
+    return Plan(flags, partitions, offsets, options, selection, printer, session_timeout_s, needs_batches)
 
 
 # --- the output
@@ -80,7 +84,7 @@ def _check_output_flags(run: Run, flags: ConsumeFlags) -> None:
         )
 
 
-def _printer(run: Run, flags: ConsumeFlags, offsets: OffsetRange) -> tuple[RecordPrinter, bool]:
+def _printer(run: Run, flags: ConsumeFlags) -> tuple[RecordPrinter, bool]:
     """Return the printer, and whether it needs whole batches."""
     decoder = _decoder(run, flags)
     render, layout = writer_for(
@@ -88,12 +92,12 @@ def _printer(run: Run, flags: ConsumeFlags, offsets: OffsetRange) -> tuple[Recor
         pretty=flags.pretty_print,
         meta_only=flags.meta_only,
         terminal=is_terminal(run.out.stdout) and not flags.raw and flags.exec_ is None,
-        value_errors=bool(flags.translate) or decoder is not None,
+        value_errors=decoder is not None,
     )
     printer = RecordPrinter(
         render=render,
-        selection=_selection(run, flags, decoder, has_end=offsets.end is not None),
-        translator=_translator(flags.translate),
+        decoder=decoder,
+        translator=_translator(run, flags),
         command=flags.exec_,
         group=flags.group,
     )
@@ -104,53 +108,40 @@ def _decoder(run: Run, flags: ConsumeFlags) -> Decoder | None:
     if flags.use_schema_registry is None and not flags.display:
         return None
     from rpk.client.record_schemas import SchemaRecords
-    from rpk.topic.consume_exec import skip_hint
+    from rpk.topic.consume.jobs import skip_hint
     from rpk.topic.schemas import Decoder, decoded_sides
 
     sides = decoded_sides(flags.use_schema_registry or ())
     decoder = Decoder(SchemaRecords(run), sides, run.out.warning, display=flags.display)
-    decoder.requires_registry = bool(flags.group or flags.exec_)
-    if flags.group:
-        decoder.skip_hint = lambda record: skip_hint(run, flags.group, record)
+    if flags.group or flags.exec_:
+        decoder.skip_hint = partial(skip_hint, run, flags.group)
     return decoder
 
 
-def _translator(command: str) -> Translator | None:
-    if not command:
+def _translator(run: Run, flags: ConsumeFlags) -> Translator | None:
+    if not flags.translate:
         return None
+    from rpk.topic.consume.jobs import skip_hint
     from rpk.topic.translate import Translator
 
-    return Translator(command)
+    return Translator(flags.translate, partial(skip_hint, run, flags.group))
 
 
 # --- the records to read
 
 
-def _selection(run: Run, flags: ConsumeFlags, decoder: Decoder | None, *, has_end: bool) -> Selection:
+def _selection(run: Run, flags: ConsumeFlags) -> Selection:
     for flag, count in (("--num", flags.num), ("--num-per-partition", flags.num_per_partition)):
         if count < 0:
             raise UsageError(f"{flag} must not be negative, got {count}", hint="use 0 for no limit")
-    idle_s = parse_duration(flags.idle_timeout, option_name="--idle-timeout")
-    total_s = run.timeout_s() if run.options.timeout is not None else 0.0
-    stops = has_end or flags.num or flags.num_per_partition or idle_s
     return Selection(
-        watch=consume_watch.PartitionWatch(
-            run,
-            outage_s=total_s or (consume_watch.OUTAGE_S if stops else consume_watch.FOLLOWING_OUTAGE_S),
-            read_committed=flags.read_committed,
-            is_bounded=bool(has_end or idle_s or total_s),
-        ),
-        full_scan=flags.full_scan,
-        warn=run.out.warning,
-        advise=run.out.caution,
         records=flags.num,
         per_partition=flags.num_per_partition,
-        idle_s=idle_s,
-        total_s=total_s,
+        idle_s=parse_duration(flags.idle_timeout, option_name="--idle-timeout"),
+        total_s=run.timeout_s() if run.options.timeout is not None else 0.0,
         predicate=compile_filters(
             flags.grep or (), flags.filter_key or (), flags.filter_value or (), flags.filter_header or ()
         ),
-        decoder=decoder,
     )
 
 
@@ -192,7 +183,6 @@ def _consumer_options(
     return ConsumerOptions(
         group=flags.group or None,
         balancer=_balancer(flags.balancer),
-        reset_to_end=bool(flags.group) and _reset_to_end(flags, offsets),
         fetch_max_bytes=_size("--fetch-max-bytes", flags.fetch_max_bytes),
         fetch_max_wait_ms=wait_ms,
         waiting_fetch_wait_ms=waiting_ms,
@@ -202,10 +192,7 @@ def _consumer_options(
     )
 
 
-def _reset_to_end(flags: ConsumeFlags, offsets: OffsetRange) -> bool:
-    """Return whether a group without a commit starts at the end. Raises UsageError for options that groups do
-    not support.
-    """
+def _check_group_flags(flags: ConsumeFlags, offsets: OffsetRange) -> None:
     if flags.partitions:
         raise UsageError(
             "--group cannot be combined with --partitions", hint="the group assigns partitions to its members"
@@ -220,7 +207,6 @@ def _reset_to_end(flags: ConsumeFlags, offsets: OffsetRange) -> bool:
             f"--group cannot be combined with --offset {flags.offset}: a group resumes from its committed offsets, or else from start or end",
             hint="change the committed offsets with rpk group seek",
         )
-    return offsets.start == END
 
 
 def _fetch_waits_ms(run: Run, text: str, *, may_be_brief: bool) -> tuple[int, int | None]:

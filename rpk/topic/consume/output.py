@@ -9,17 +9,19 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.records.header_names import text_header_names
 from rpk.out.colour import is_terminal
-from rpk.out.errors import OperationFailed, TransientError
+from rpk.out.errors import OperationFailed
+from rpk.out.progress import Progress
 from rpk.topic.record_streams import OutputStream, goes_to_a_file
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from rpk.config.run import Run
     from rpk.out.records.view import RecordView, Render
-    from rpk.topic.consume_exec import CommandRunner
-    from rpk.topic.consume_session import ConsumeSession, Progress, Selection
+    from rpk.topic.consume.jobs import CommandRunner
+    from rpk.topic.consume.session import Session
     from rpk.topic.interrupt import Interrupt
+    from rpk.topic.schemas import Decoder
     from rpk.topic.translate import Translator
 
 IDLE_HINT_S = 2.0
@@ -31,8 +33,8 @@ class RecordPrinter(NamedTuple):
     """Prints the records of a session, or passes each to `command`, and reports what was skipped or failed."""
 
     render: Render
-    translator: Translator | None
-    selection: Selection
+    translator: Translator | None = None
+    decoder: Decoder | None = None
     command: str | None = None
     group: str = ""
 
@@ -43,34 +45,29 @@ class RecordPrinter(NamedTuple):
     def read(
         self,
         run: Run,
-        session: ConsumeSession,
+        session: Session,
+        output: OutputStream,
         interrupt: Interrupt,
         *,
         idle_hint: bool = False,
-        output: OutputStream | None = None,
     ) -> None:
         """Print the session's records; while they go to a file, show their count on a terminal."""
-        output = output or self.output(run, interrupt)
-        if self.selection.watch is not None:
-            self.selection.watch.probe_replicas()  # now, because a signal or a closed pipe may end the read
         if self.command or not (is_terminal(run.out.stderr) and goes_to_a_file(run.out.stdout)):
             idle_hint = idle_hint and is_terminal(run.out.stdout)
-            self._print(run, session, output, interrupt, lambda _: None, idle_hint=idle_hint)
+            self._print(run, session, output, interrupt, None, idle_hint=idle_hint)
             return
-        from rpk.out.progress import Progress
-
         started_s = time.monotonic()
         with Progress(run.out, "records read") as shown:
-            self._print(run, session, output, interrupt, shown.update, idle_hint=False)
+            self._print(run, session, output, interrupt, shown, idle_hint=False)
         run.out.notice(f"{session.progress.shown} records read in {time.monotonic() - started_s:.1f}s")
 
     def _print(
         self,
         run: Run,
-        session: ConsumeSession,
+        session: Session,
         output: OutputStream,
         interrupt: Interrupt,
-        count: Callable[[int], None],
+        counter: Progress | None,
         *,
         idle_hint: bool,
     ) -> None:
@@ -78,16 +75,24 @@ class RecordPrinter(NamedTuple):
         with ExitStack() as stack:
             runner = None
             if self.command is not None:
-                from rpk.topic.consume_exec import CommandRunner
+                from rpk.topic.consume.jobs import CommandRunner
 
                 runner = stack.enter_context(closing(CommandRunner(run, self.command, self.group, interrupt)))
+            searching, search = stack.enter_context(ExitStack()), None
+            progress, printed_s = session.progress, time.monotonic()
             for records in session:
                 if records:
+                    searching.close()  # its line would mix with the records
                     with text_header_names():
-                        if not self._deliver(records, session, output, runner, sliced=sliced):
+                        if not self._deliver(records, session, output, interrupt, runner, sliced=sliced):
                             return
-                    count(session.progress.shown)
+                    search, printed_s = None, time.monotonic()
+                    if counter is not None:
+                        counter.update(progress.shown)
                     continue
+                if session.selection.times is not None and time.monotonic() - printed_s >= IDLE_HINT_S:
+                    search = search or counter or searching.enter_context(Progress(run.out, "records read"))
+                    search.update(progress.shown, f"of {progress.fetched} searched for the time range")
                 output.check_reader()
                 if idle_hint and session.progress.idle_s >= IDLE_HINT_S:
                     run.out.notice(
@@ -98,8 +103,9 @@ class RecordPrinter(NamedTuple):
     def _deliver(
         self,
         records: Sequence[RecordView],
-        session: ConsumeSession,
+        session: Session,
         output: OutputStream,
+        interrupt: Interrupt,
         runner: CommandRunner | None,
         *,
         sliced: bool,
@@ -110,10 +116,13 @@ class RecordPrinter(NamedTuple):
         start = 0
         while start < len(records):
             part = records[start : start + size]
-            shown = part if self.translator is None else self.translator(part)
-            # Rendering each record separately shows where it ends in the pipe.
-            rendered = [self.render((record,)) for record in shown] if sliced else [self.render(shown)]
-            data = b"".join(rendered)
+            try:
+                data = self.render(part if self.translator is None else [self.translator(part[0])])
+            except OperationFailed:
+                if not interrupt.signal_number:  # Ctrl-C also ends the command that translates
+                    raise
+                session.abandon(len(records) - start)
+                return False
             if singly and time.monotonic() >= session.end_s:
                 is_complete = False
             elif runner is None:
@@ -127,41 +136,21 @@ class RecordPrinter(NamedTuple):
             if not is_complete:
                 session.abandon(len(records) - start)
                 return False
-            if sliced:
-                output.track(part, rendered)
             session.acknowledge(part)
             start += size
             if not singly:
                 size = max(1, min(8 * size, size * _SLICE_BYTES // max(len(data), 1)))
         return True
 
-    def report(self, run: Run, progress: Progress) -> None:
-        """Report the filter's counts; raise if records were deleted or failed to translate or decode, or the read timed out."""
-        decoder, limit = self.selection.decoder, self.selection.records
-        if self.selection.predicate is not None:
+    def report(self, run: Run, session: Session) -> None:
+        """Report the filter's counts; raise RpkError if records are missing or were printed undecoded."""
+        progress, decoder = session.progress, self.decoder
+        if session.selection.predicate is not None:
             run.out.notice(f"matched {progress.shown} of {progress.scanned} records scanned")
-        if progress.deleted:
-            from rpk.client.records.consumer import records_deleted
-
-            raise records_deleted(
-                f"{progress.deleted} offsets were skipped",
-                hint="raise the topic's retention, or read it faster",
-            )
-        if self.translator is not None and self.translator.failed:
-            raise OperationFailed(
-                f"{self.translator.failed} of {progress.shown} values could not be translated",
-                hint="see value_error in the JSON output, and the stderr of the --translate command",
-            )
-        if decoder is not None and decoder.failed:
+        if decoder is not None and decoder.failed and not progress.deleted:
             raise OperationFailed(
                 f"{decoder.failed} of {progress.scanned} records could not be decoded",
                 cause=decoder.reason,
                 hint="they were printed undecoded; see value_error in the JSON output",
             )
-        if progress.timed_out:
-            expected = f"of {limit} records" if limit else "records, before the end of the range"
-            raise TransientError(
-                f"timed out after reading {progress.shown} {expected}",
-                hint="raise --timeout or --idle-timeout to wait longer",
-                name="TIMED_OUT",
-            )
+        session.check_complete()

@@ -78,7 +78,7 @@ class CommandRunner:
         raise OperationFailed(
             failed,
             cause=f"it exited with status {status}" if status > 0 else f"it was killed by signal {-status}",
-            hint=self._hint(record),
+            hint=skip_hint(self._run, self._group, record),
             name="EXEC_FAILED",
         )
 
@@ -87,14 +87,11 @@ class CommandRunner:
             self._sentinel.communicate(b"\n", GRACE_S)
         return self._sentinel.returncode != 0
 
-    def _hint(self, record: RecordView) -> str:
-        if not self._group:
-            return "with --group, the next run starts at this record; to ignore failures, end the command with || true"
-        return skip_hint(self._run, self._group, record)
-
 
 def skip_hint(run: Run, group: str, record: RecordView) -> str:
-    """Return the hint for a record that stops a group, with the command that skips it."""
+    """Return the hint for a record that stops a read; in a group, with the command that skips it."""
+    if not group:
+        return "with --group, the next run starts at this record"
     following = {(record.topic() or "", record.partition() or 0): (record.offset() or 0) + 1}
     seek = seek_command(run, group, following)
     return f"the next run starts at this record; to skip it once the group has no members: {seek}"

@@ -3,7 +3,7 @@
 from rpk.config.parameters import with_flags
 from rpk.config.run import current
 from rpk.topic.collector import collect_infrequently
-from rpk.topic.consume_flags import BALANCERS, ConsumeFlags
+from rpk.topic.consume.flags import BALANCERS, ConsumeFlags
 
 CHANGES_WITH = ("group", "exec_")
 BARE = {"--use-schema-registry": "key,value"}
@@ -21,15 +21,15 @@ EXAMPLES = (
         r"rpk topic consume orders --tail 10 -o :end -f '%d %v\n' | sort -sn | tail",
         "print the last ten records across partitions, by timestamp",
     ),
-    (r"rpk topic consume orders -o :end --read-committed -f '\n' | wc -l", "count the records"),
+    (r"rpk topic consume orders -o :end -f '\n' | wc -l", "count the records"),
     ("rpk topic consume images -n 1 -f %v > logo.png", "save a binary value as a file"),
     ("rpk topic consume orders -g billing -n 10", "read ten records as a member of a group"),
     (
-        "rpk topic consume orders -o :end --read-committed -f ndjson > orders.ndjson",
+        "rpk topic consume orders -o :end -f ndjson > orders.ndjson",
         "dump a topic; restore it with rpk topic produce -f json --keep-partitions",
     ),
     (
-        "rpk topic consume orders -g workers -o :end --read-committed --exec ./handle.sh",
+        "rpk topic consume orders -g workers -o :end --exec ./handle.sh",
         "run a job for each record, and commit those that succeed",
     ),
     ("rpk topic consume orders --use-schema-registry -n 1", "decode records with their schemas"),
@@ -70,14 +70,16 @@ def command(flags: ConsumeFlags) -> None:
     the current end. Without an end or --partitions, added partitions and new matches of --regex are read too, from
     their start.
 
+    Only committed records are printed, unless --read-committed=false. If an open transaction hides committed records
+    of a range, the read waits for it for two minutes, or --timeout. A record must match every kind of filter.
+
     Exit status 0 means that everything requested was printed. It is 3 if a timeout expires before -n records or the
     whole range have been read, or the brokers stay unavailable; 1 if records are deleted before they are read; and 5
-    if the topic is deleted. A stale read replica gives 1 if its source topic is gone, otherwise 3.
+    if the topic is deleted or recreated. A stale read replica gives 1 if its source topic is gone, otherwise 3.
     Outages and rebalances do not count as idle time.
 
     A group commits records once they are decoded and written to stdout; `-o :end` drains the group. On Linux, it
-    waits until they are read from a pipe. If a signal, a timeout, a rebalance or an idle reader ends that wait, it
-    commits the records in an open pipe with a warning. To commit only processed records, use --exec: the
+    commits records in a pipe only once they are read. To commit only processed records, use --exec: the
     command gets the formatted record on stdin, and RECORD_TOPIC, RECORD_PARTITION and RECORD_OFFSET in its
     environment. Its first failure stops the read.
 
@@ -94,6 +96,8 @@ def command(flags: ConsumeFlags) -> None:
     """
     run = current()
     collect_infrequently()
-    from rpk.topic import consume_plan, consume_run  # help needs neither
+    # Help needs neither.
+    from rpk.topic.consume.plan import plan
+    from rpk.topic.consume.run import execute
 
-    consume_run.execute(run, consume_plan.plan(run, flags))
+    execute(run, plan(run, flags))

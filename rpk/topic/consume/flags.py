@@ -110,19 +110,29 @@ class ConsumeFlags:
         ),
     ] = None
     filter_key: Annotated[
-        list[str] | None, Option("--filter-key", metavar="GLOB", help="Print only records whose key matches.")
+        list[str] | None,
+        Option(
+            "--filter-key",
+            metavar="GLOB",
+            help="Print only records whose whole key matches; if repeated, any of them.",
+        ),
     ] = None
     filter_value: Annotated[
         list[str] | None,
-        Option("--filter-value", metavar="GLOB", help="Print only records whose value matches."),
+        Option(
+            "--filter-value",
+            metavar="GLOB",
+            help="Print only records whose whole value matches; if repeated, any of them.",
+        ),
     ] = None
     filter_header: Annotated[
         list[str] | None,
         Option("--filter-header", metavar="NAME=GLOB", help="Print only records with a matching header."),
     ] = None
     read_committed: Annotated[
-        bool, Option("--read-committed", help="Skip records of open and aborted transactions.")
-    ] = False
+        bool,
+        Option("--read-committed/--no-read-committed", help="Skip records of open and aborted transactions."),
+    ] = True
     print_control_records: Annotated[
         bool, Option("--print-control-records", help="Also print transaction markers.")
     ] = False
@@ -131,7 +141,12 @@ class ConsumeFlags:
     ] = ""
     raw: Annotated[bool, Option("--raw", help="Do not escape control bytes on a terminal.")] = False
     translate: Annotated[
-        str, Option("--translate", metavar="CMD", help="Pipe each value through this command.")
+        str,
+        Option(
+            "--translate",
+            metavar="CMD",
+            help="Pipe each value through this command; a failure stops the read.",
+        ),
     ] = ""
     fetch_max_bytes: Annotated[
         int,
@@ -177,5 +192,8 @@ class ConsumeFlags:
         ),
     ] = False
     full_scan: Annotated[
-        bool, Option("--full-scan", help="Search to the end of the log for the records of a time range.")
-    ] = False
+        bool,
+        Option(
+            "--full-scan/--no-full-scan", help="Search to the end of the log for the records of a time range."
+        ),
+    ] = True
