@@ -15,6 +15,8 @@ from rpk.out.output import Output
 from rpk.system.platform import IS_MACOS, wait_writable
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from rpk.topic.interrupt import Interrupt
 
 CHUNK_BYTES = 1 << 20

@@ -89,9 +89,8 @@ class Prober:
             with cluster.client() as client:
                 metadata = client.metadata(None if self._patterns else sorted(names))
                 topics = {topic.name: topic for topic in metadata.topics}
-                if absent := sorted(
-                    names - topics.keys()
-                ):  # a full listing does not tell deleted from denied
+                # A full listing does not tell a deleted topic from a denied one.
+                if absent := sorted(names - topics.keys()):
                     topics |= {topic.name: topic for topic in client.metadata(absent).topics}
                 report.ids = ids_of(topics[name] for name in names & topics.keys())
                 report.followed = [topics[name] for name in report.ids] + [
@@ -154,9 +153,8 @@ class Prober:
         )
         report.exhausted = [key for key in ranges if key not in hidden]
         for key, stable in self._cluster.offsets(hidden, LATEST, read_committed=True).items():
-            if (offset := result_or_raise(stable).offset) <= ranges[
-                key
-            ].start:  # otherwise they can be fetched now
+            offset = result_or_raise(stable).offset
+            if offset <= ranges[key].start:  # otherwise they can be fetched now
                 with self._cluster.client() as client:
                     blocker = transactions.describe_blocker(client, key, offset)
                 report.blocked[key] = self._blockers[key, ranges[key].start] = blocker
