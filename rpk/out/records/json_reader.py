@@ -270,7 +270,7 @@ def _is_incomplete(error: json.JSONDecodeError, end: int) -> bool:
     if error.msg.startswith("Unterminated string"):
         return True
     rest = error.doc[error.pos : end].strip(_SPACE)
-    return len(rest) < 12 and "\n" not in rest
+    return len(rest) < 12 and "\n" not in rest and "}" not in rest
 
 
 def _reject_constant(name: str) -> object:

@@ -32,6 +32,10 @@ def test_json_that_is_no_record_gets_a_hint(data, hint):
     assert hint in read("json", data, 100)[1].hint
 
 
+def test_a_syntax_error_in_the_last_object_is_not_called_a_truncation():
+    assert "invalid JSON record" in read("json", b'{"value": "x",}\n', 100)[1].message
+
+
 @pytest.mark.parametrize("seed", seeds(1, soak=20))
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
 @pytest.mark.parametrize("ending", ["\n", "\r\n"])
