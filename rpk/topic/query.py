@@ -31,17 +31,13 @@ EXAMPLES = (
     ),
     ("rpk topic query 'select redpanda.key, value from orders' -o @-1h", "query only the last hour"),
 )
-OUTPUT = {"COLUMN": "each selected column, by name; bytes are text, or base64 if they are not UTF-8"}
+OUTPUT = {"COLUMN": "each selected column, by name; bytes are text, or {base64} if they are not UTF-8"}
 ROWS = 100_000
 """The number of rows passed to DuckDB at once."""
 ROWS_BYTES = 64 << 20
 FETCH_BYTES = 32 << 20
 CHUNK = "rows:chunk"
 """The view of the rows being inserted. No topic name has a colon."""
-FIELD_OF_BYTES = re.compile(r"^(?!.*\bas\s+value\b).*\bvalue\s*->", re.IGNORECASE | re.DOTALL)
-"""Matches JSON access on the raw `value` column, which DuckDB evaluates to null, unless the statement
-redefines `value`.
-"""
 
 
 def command(
@@ -72,7 +68,7 @@ def command(
 
     The columns are those of the topic's Iceberg table: value, and the struct redpanda with partition, offset,
     timestamp, timestamp_type, key and headers. Keys and values are bytes: decode(value) returns text, and
-    decode(value)->>'$.name' returns a field of a JSON value. With --use-schema-registry, values that have a schema
+    value->>'$.name' returns a field of a JSON value. With --use-schema-registry, values that have a schema
     are JSON. `copy (select …) to 'orders.parquet'` writes a file.
     """
     run = current()
@@ -110,8 +106,6 @@ def command(
             raise UsageError(
                 "the SQL statement failed", cause=cause, hint=_hint(cause), name="INVALID_SQL"
             ) from error
-    if FIELD_OF_BYTES.search(sql):
-        run.out.notice("value is a byte string and has no fields: use decode(value)->>'$.name'")
     if (stale := staleness(run, replica_names(loaded))) is not None:
         raise stale
 

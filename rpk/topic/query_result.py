@@ -8,21 +8,24 @@ from itertools import chain
 from typing import Any
 
 from rpk.config.run import Run
+from rpk.out.errors import OperationFailed
 from rpk.out.tables import Column, Table
 
 FETCH_ROWS = 512
 Rows = list[dict[str, object]]
-_BASE64_NOTE = "bytes that are not UTF-8 are printed as base64; select base64(COLUMN) to encode every row"
 
 
 def print_result(run: Run, connection: Any) -> None:  # noqa: ANN401 - DuckDB's connection
-    """Print the connection's pending result. Raises duckdb.Error, possibly after some rows."""
+    """Print the connection's pending result. Raises duckdb.Error and OperationFailed, possibly after some rows."""
     out, names = run.out, _unique_names(connection.description or ())
-    notes: set[str] = set()
+    can_mark = out.format != "csv"
 
     def fetch() -> Rows:
         rows = connection.fetchmany(FETCH_ROWS)
-        return [{name: _plain(each, notes) for name, each in zip(names, row, strict=True)} for row in rows]
+        return [
+            {name: _plain(each, name, can_mark=can_mark) for name, each in zip(names, row, strict=True)}
+            for row in rows
+        ]
 
     def table(rows: Rows) -> Table:
         columns = [Column(name if out.structured else name.upper(), name) for name in names]
@@ -32,8 +35,6 @@ def print_result(run: Run, connection: Any) -> None:  # noqa: ANN401 - DuckDB's 
     with run.waiting("the result"):
         first = fetch() if out.structured else list(chain.from_iterable(chunks))
     out.stream(chain([first], chunks), table)
-    for note in sorted(notes):
-        out.warning(note)
 
 
 def _unique_names(description: list[tuple[Any, ...]] | tuple[()]) -> list[str]:
@@ -48,8 +49,11 @@ def _unique_names(description: list[tuple[Any, ...]] | tuple[()]) -> list[str]:
     return names
 
 
-def _plain(value: object, notes: set[str]) -> object:
-    """Convert a DuckDB value to a JSON value, adding to `notes` if that changes its bytes."""
+def _plain(value: object, column: str, *, can_mark: bool) -> object:
+    """Convert a DuckDB value to a JSON value. Bytes that are not text become {"base64": …}.
+
+    Raises OperationFailed for such bytes unless `can_mark`: where every value is a string, the mark could be text too.
+    """
     if isinstance(value, float) and not math.isfinite(value):
         return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
     if value is None or isinstance(value, (bool, int, float, str)):
@@ -58,14 +62,23 @@ def _plain(value: object, notes: set[str]) -> object:
         try:
             return value.decode()
         except UnicodeDecodeError:
+            if not can_mark:
+                raise OperationFailed(
+                    f"column {column} has bytes that are not UTF-8 text",
+                    hint="select them with base64() or hex(), as in base64(value)",
+                ) from None
             from base64 import b64encode
 
-            notes.add(_BASE64_NOTE)
-            return b64encode(value).decode()
+            return {"base64": b64encode(value).decode()}
     if isinstance(value, dict):
-        return {str(name): _plain(each, notes) for name, each in value.items()}
+        return {
+            str(_plain(name, column, can_mark=False) if isinstance(name, bytes) else name): _plain(
+                each, column, can_mark=can_mark
+            )
+            for name, each in value.items()
+        }
     if isinstance(value, (list, tuple)):
-        return [_plain(each, notes) for each in value]
+        return [_plain(each, column, can_mark=can_mark) for each in value]
     isoformat = getattr(value, "isoformat", None)
     return str(value) if isoformat is None else isoformat()
 

@@ -6,14 +6,18 @@ covers every construct (CTEs, PIVOT, COPY, query_table), and a statement has no 
 
 from __future__ import annotations
 
+import os
 import re
+import stat
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from rpk.client.kafka.model import Topic
 from rpk.config.run import Run
 from rpk.out.errors import NotFound, RpkError, UsageError
+from rpk.topic.query_bytes import FIELD_OPERATOR, refuse_escaped_bytes
 
 _NAME = r"[A-Za-z0-9._-]{1,249}"
 _TOKEN = re.compile(rf"""(["'])({_NAME})\1|(\w+)""".encode())
@@ -51,6 +55,7 @@ class TopicTables:
         self._candidate_names: set[str] = set()
         self._placeholders: set[str] = set()
         self._tried: dict[str, RpkError | None] = {}
+        self._loaded: list[str] = []
 
     def execute(self, sql: str) -> None:
         """Run the statements; the connection then holds the last result. Raises duckdb.Error and RpkError."""
@@ -64,10 +69,13 @@ class TopicTables:
         self._candidate_names = _possible_names(sql)
         self._add_placeholders()
         self._prevent_downloads(sql)
+        self._database.execute(FIELD_OPERATOR)
         for statement in statements:
             while True:
                 try:
                     with self._run.waiting("the result"):
+                        if not _reads_pipe(statement.query):  # planning it twice would lose input
+                            refuse_escaped_bytes(self._database, statement.query, self._loaded)
                         self._database.execute(statement)
                     break
                 except duckdb.Error as error:
@@ -123,13 +131,15 @@ class TopicTables:
             if not is_file and ("." in name or not isinstance(error, NotFound)):
                 raise
             if not isinstance(error, NotFound):
-                self._run.out.warning(
-                    f"reading the file {name}; cannot check whether a topic has that name: {error}"
+                error.hint = (
+                    f"a topic may have the name {name}; to read the file, use single quotes: from '{name}'"
                 )
+                raise
             self._tried[name] = error
             return True
         self._refuse_other_case(name)
         self._load(topic)
+        self._loaded.append(quoted(topic.name))
         return True
 
     def _refuse_other_case(self, name: str) -> None:
@@ -161,6 +171,20 @@ def _possible_names(sql: str) -> set[str]:
             if token[1] != b"'" or not Path(name).is_file():
                 names.add(name)
     return names
+
+
+def _reads_pipe(sql: str) -> bool:
+    """Return whether a string in the statement names a pipe, such as /dev/stdin, other than stdout."""
+    import duckdb
+
+    text = sql.encode()
+    for position, kind in duckdb.tokenize(sql):
+        if kind == duckdb.token_type.string_const:
+            with suppress(OSError, ValueError):
+                named = os.stat(text[position + 1 :].partition(b"'")[0])
+                if stat.S_ISFIFO(named.st_mode) and not os.path.samestat(named, os.fstat(1)):
+                    return True
+    return False
 
 
 def _suffixes(sql: str) -> set[str]:

@@ -5,6 +5,7 @@ Queries on real topics are tested in end_to_end/test_same_script.py.
 
 import io
 import json
+import os
 import sys
 from datetime import UTC, datetime
 from decimal import Decimal
@@ -15,7 +16,7 @@ import yaml
 
 from engine.config.extras import how_to_install
 from engine.lakehouse.rows import Row
-from rpk.out.errors import NotFound
+from rpk.out.errors import NotFound, TransientError
 from rpk.out.output import Output
 from rpk.topic import query
 from rpk.topic.query_result import print_result
@@ -30,7 +31,14 @@ def test_values_as_json_and_as_text(invoke):
     (row,) = json.loads(invoke("topic", "query", SQL, "--format", "json").stdout)
     assert datetime.fromisoformat(row.pop("t")) == datetime(2026, 1, 2, 3, 4, 5, tzinfo=UTC)
     assert Decimal(row.pop("d")) == Decimal("1.5")
-    assert row == {"a": 1, "a_2": 2, "text": "é", "bytes": "/w==", "s": {"n": [1, None]}, "nothing": None}
+    assert row == {
+        "a": 1,
+        "a_2": 2,
+        "text": "é",
+        "bytes": {"base64": "/w=="},
+        "s": {"n": [1, None]},
+        "nothing": None,
+    }
     assert (
         invoke("topic", "query", "select {'n': [1]} as s, null as x").stdout
         == 'S           X\n{"n": [1]}  -\n'
@@ -43,7 +51,6 @@ def test_values_as_json_and_as_text(invoke):
         ("select 1 from my-orders", 'double quotes: from "my-orders"'),
         ("select city from (select 1 as value)", "decode(value)->>'$.name'"),
         ("select decode(value)->>'$.n' from (select 'x'::blob as value)", "json_valid"),
-        ("select value->>'$.n' from (select '{}'::blob) as t(value)", "value is a byte string"),
         ("select value->>'$.n' from (select '{}' as value)", ""),
     ],
 )
@@ -67,9 +74,8 @@ def test_export_keeps_names_across_chunks_and_reports_changed_values(invoke):
         assert export(sql, "csv").stdout.split() == ["orderId", *map(str, range(count))]
         assert json.loads(export(sql, "json").stdout) == yaml.safe_load(export(sql, "yaml").stdout) == rows
     assert export("select '-1' as a, 'text'::blob as b", "csv").stderr == ""
-    result = export("select '=1' as a, '\\xff'::blob as b", "csv")
-    assert result.stdout == "a,b\n'=1,/w==\n"
-    assert ["base64" in result.stderr, "formulas" in result.stderr] == [True, True]
+    result = export("select '=1' as a", "csv")
+    assert (result.stdout, "formulas" in result.stderr) == ("a\n'=1\n", True)
 
 
 @pytest.mark.parametrize("format", ["csv", "json", "yaml"])
@@ -198,3 +204,103 @@ def test_other_statements_may_install_extensions(invoke, loaded):
 def test_infinity_and_nan_are_json_strings(invoke, loaded):
     result = invoke("topic", "query", "select 1/0 as a, [-1/0, 'nan'::float] as b", "--format", "json")
     assert json.loads(result.stdout) == [{"a": "Infinity", "b": ["-Infinity", "NaN"]}]
+
+
+@pytest.fixture
+def select(invoke, loaded, monkeypatch):
+    """Run a statement on the topic `a`, whose one record has the key `user-1`, a header, and a JSON value."""
+
+    def run(sql, *flags, key=b"user-1", value='{"city": "Zürich", "at": {"n": 1}}'):
+        row = Row(0, 0, 0, key, value.encode(), [("trace", b"\xff")])
+        monkeypatch.setattr(query, "_records", lambda *_, **_options: [(0, [row])])
+        return invoke("topic", "query", sql, *(flags or ("--format", "json")))
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("sql", "expected"),
+    [
+        ("select value->>'$.city' from a", "Zürich"),
+        ("select v->>'city' as value from (select value as v from a)", "Zürich"),
+        ("select count(*) from a where (value->>'$.city') = 'Zürich'", 1),
+        ("select \"Zürich\" from (pivot a on (value->>'city') using count(*))", 1),
+        ("select decode(value)->'at'->>'n' from a", "1"),
+        ("select (decode(value)::json).at->>'n' from a", "1"),
+        ("select '{\"a\": \"é\"}'->>'a'", "é"),
+        ("select count(*) from a where redpanda.key = 'user-1' and redpanda.key::varchar like 'user%'", 1),
+        ("select arg_max(decode(value)::json, redpanda.key)->>'city' from a", "Zürich"),
+        ("select hex(redpanda.headers[1].value) from a", "FF"),
+        ("select count(*) from (summarize a)", 2),
+        ("copy (select redpanda.key, decode(value) from a) to 'o.csv'; select key from 'o.csv'", "user-1"),
+        ("select map {redpanda.key: 1} from a", {"user-1": 1}),
+    ],
+)
+def test_bytes_give_their_text(select, sql, expected):
+    result = select(sql)
+    assert (result.status, result.stderr) == (0, "")
+    assert [list(row.values()) for row in json.loads(result.stdout)] == [[expected]]
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "select value->'at'->>'n' from a",
+        "select json_extract_string(value, '$.city') from a",
+        "select json_keys(v) from (select value as v from a)",
+        "select each.key from a, json_each(value) each",
+        "select redpanda.key::json from a",
+        "select count(*) from a where value::varchar like '%Zürich%'",
+        "select concat(value, '!') from a",
+        "select to_json(a) from a",
+        "select redpanda.headers[1].value::varchar from a",
+        "select [value]::varchar[] from a",
+        "create view v as select value->'city' from a; from v",
+        "create table t (text varchar); insert into t select value from a",
+        "copy a to 'out.csv'",
+        "copy (select value from a order by 1 limit 1) to 'out.csv'",
+        "copy (select value from a) to 'out.json'",
+        "select encode('é')::varchar",
+    ],
+)
+def test_escaped_bytes_are_not_used_as_text(select, tmp_path, sql):
+    result = select(sql)
+    assert (result.status, result.stdout) == (2, "")
+    assert "uses bytes as" in result.stderr
+    assert not list(tmp_path.glob("out.*"))
+
+
+def test_a_cast_of_keys_is_refused_only_if_it_would_change_one(select):
+    assert select("select redpanda.key::varchar from a", key="é".encode()).status == 2
+    assert select("select redpanda.key::varchar from a", key=None).status == 0
+
+
+def test_a_pipe_is_read_once(select):
+    reader, writer = os.pipe()
+    os.write(writer, b"n\n1\n2\n")
+    os.close(writer)
+    result = select(f"select sum(n) as total from a, read_csv('/dev/fd/{reader}')")
+    os.close(reader)
+    assert json.loads(result.stdout) == [{"total": 3}]
+
+
+def test_bytes_that_are_not_text_are_marked_or_refused(select):
+    sql = "select redpanda.key as k, value from a"
+    record = {"key": b"\xff\xfe", "value": "//4="}
+    result = select(sql, **record)
+    assert (json.loads(result.stdout), result.stderr) == ([{"k": {"base64": "//4="}, "value": "//4="}], "")
+    assert select(sql, "--no-headers", **record).stdout.split() == ['{"base64":', '"//4="}', "//4="]
+    result = select(sql, "--format", "csv", **record)
+    assert (result.status, result.stdout) == (1, "")
+    assert "column k has bytes that are not UTF-8" in result.stderr
+
+
+def test_a_file_does_not_replace_a_topic_that_cannot_be_looked_up(invoke, loaded, monkeypatch):
+    def unreachable(_run, _name):
+        raise TransientError("no broker responds")
+
+    monkeypatch.setattr(query, "_topic", unreachable)
+    result = invoke("topic", "query", 'from "x.csv"')
+    assert (result.status, result.stdout) == (3, "")
+    assert "from 'x.csv'" in result.stderr
+    assert invoke("topic", "query", "from 'x.csv'").status == 0
