@@ -104,7 +104,8 @@ def command(
     values and headers, so the checksums then cover only keys and timestamps.
 
     The source is in the current cluster (--profile, -X, RPK_*). So is the destination, unless you set --to-profile,
-    to which -X and RPK_* do not apply. Schema IDs in records must refer to the same schemas in both clusters.
+    to which -X and RPK_* do not apply. Schema IDs in records must refer to the same schemas in both clusters,
+    so the copy fails if it cannot ask both registries.
 
     --timeout limits each request (default 1m) and the wait for open transactions in the source (default 10s). If a
     transaction stays open, the records before it are copied and the exit status is 3.
@@ -134,7 +135,7 @@ def command(
 def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: bool, dry_run: bool) -> None:
     from rpk.topic.collector import infrequent_gc
     from rpk.topic.copy_configs import is_held
-    from rpk.topic.copy_destination import Destination
+    from rpk.topic.copy_destination import Destination, topic_command
     from rpk.topic.copy_schemas import SchemaCheck
     from rpk.topic.copy_session import CopySession
     from rpk.topic.copy_transform import on_write_transform
@@ -149,8 +150,12 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
         (topic,) = client.named_topics([source])
         configs = topic_configs(client, source)
         if is_held(configs):
-            run.out.warning(
-                f"topic {source} is itself an unfinished copy: it may lack records and configs of its source"
+            raise OperationFailed(
+                f"topic {source} is itself an unfinished copy",
+                cause="it may lack records and configs of its source",
+                hint="finish it by running its rpk topic copy again, or accept it as it is: "
+                f"{topic_command(run, 'alter-config', source)} --set retention.ms=-1",
+                name="SOURCE_INCOMPLETE",
             )
         same_cluster = target is run or _is_same_cluster(client, target_client, topic)
         if same_cluster and source == dest:
@@ -162,9 +167,12 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
         destination = Destination(target, target_client, dest, timeout_s, dry_run=dry_run)
         destination.prepare(topic, configs, same_cluster=same_cluster)
         if destination.is_new and (transform := on_write_transform(client, source)) is not None:
-            run.out.warning(
-                f"the new topic {dest} lacks the on-write transform {transform.name} of {source}, so records from "
-                "before its deployment are copied unmasked; to mask them, deploy it on the destination first"
+            raise OperationFailed(
+                f"the new topic {dest} would lack the on-write transform {transform.name} of {source}",
+                cause="records from before its deployment, and those produced later, would be stored unmasked",
+                hint=f"run {destination.command('create')} -p {len(topic.partitions)}, deploy the transform on it if it "
+                "needs one (rpk transform deploy FILE --name NAME --on-write TOPIC), and copy again",
+                name="DESTINATION_CONFLICT",
             )
         schemas = None if same_cluster or skip_schema_check else SchemaCheck(run, target)
         with Interrupt() as interrupt, infrequent_gc():
@@ -181,6 +189,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
             )
             try:
                 session.compare()
+                session.check_size()
                 session.copy("checking" if dry_run else "copying")
                 checksums = None if dry_run else session.read_back()
                 rows = _rows(session, checksums, before, _extents_now(run, client, topic, destination))
@@ -191,7 +200,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
             except BaseException as failure:
                 _report_unfinished(run, destination, failure)
                 raise
-    ids = sorted(schemas.verified) if schemas is not None and schemas.complete else None
+    ids = None if schemas is None else sorted(schemas.verified)
     _report(run, rows, source, destination, ids, ok=error is None, dry_run=dry_run)
     if error is not None:
         _report_held(run, destination)

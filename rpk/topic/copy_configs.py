@@ -7,6 +7,7 @@ disabled, so that every record can be read back. The source's values are applied
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING
 
 from engine.model.topic_properties import TOPIC_PROPERTIES, Rules
@@ -68,14 +69,30 @@ def inherited(source: Configs, replicas: int, *, same_cluster: bool) -> dict[str
     return final
 
 
+def is_lifetime(name: str) -> bool:
+    """Whether a config limits how long records are kept; a negative value sets no limit."""
+    return rules(name).on_migration == "lifetime"
+
+
+def deletes_more(name: str, source: str, destination: str) -> bool:
+    """Whether the destination's value of a config deletes records that the source's value keeps."""
+    if name == "cleanup.policy":
+        return any(each in destination and each not in source for each in ("delete", "compact"))
+    return is_lifetime(name) and _lifetime(destination) < _lifetime(source)
+
+
+def _lifetime(text: str) -> float:
+    return math.inf if int(text) < 0 else int(text)
+
+
 def retains_less(source: TopicLimits, destination: TopicLimits, name: str) -> bool:
     """Whether the destination's retention.ms or retention.bytes retains less than the source's."""
     limit, source_limit = destination.retention(name), source.retention(name)
     return limit is not None and (source_limit is None or limit < source_limit)
 
 
-def check_existing(source: TopicLimits, destination: TopicLimits, alter: str) -> list[str]:
-    """Return warnings about an existing destination. Raises OperationFailed if it would change or drop the
+def check_existing(source: TopicLimits, destination: TopicLimits, alter: str) -> str | None:
+    """Return any advice about an existing destination. Raises OperationFailed if it would change or drop the
     source's records.
 
     alter: the command that changes its configs, without --set.
@@ -88,7 +105,6 @@ def check_existing(source: TopicLimits, destination: TopicLimits, alter: str) ->
             hint=f"{alter} --set message.timestamp.type=CreateTime, and restore it after the copy",
             name="DESTINATION_CONFLICT",
         )
-    warnings = []
     if "compact" in destination.configs.get("cleanup.policy", ""):
         fix = f"{alter} --set cleanup.policy=delete --set retention.ms=-1, and restore them after the copy"
         if "compact" not in source.configs.get("cleanup.policy", ""):
@@ -98,12 +114,5 @@ def check_existing(source: TopicLimits, destination: TopicLimits, alter: str) ->
                 hint=fix,
                 name="DESTINATION_CONFLICT",
             )
-        warnings.append(
-            f"verification will fail if {name} is compacted during the copy; to prevent this: {fix}"
-        )
-    if retains_less(source, destination, "retention.bytes"):
-        limit = destination.retention("retention.bytes")
-        warnings.append(
-            f"topic {name} retains only {limit} bytes per partition (retention.bytes), less than the source"
-        )
-    return warnings
+        return f"verification will fail if {name} is compacted during the copy; to prevent this: {fix}"
+    return None

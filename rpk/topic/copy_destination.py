@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
+from engine.model.topic_name import SCHEMAS
 from engine.model.topic_properties import IMPORT_SOURCE
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.configs import DELETE, SET, TOPIC, Change, Config
@@ -26,6 +27,28 @@ BATCH_BYTES = 1_000_000
 TRANSFORMED_BATCH_BYTES = 64_000
 """The broker limits the time that a transform takes for one batch, and the size of its result."""
 _REFUSED_CONFIG = ("INVALID_CONFIG", "POLICY_VIOLATION", "INVALID_REQUEST")
+
+
+def _accepted(
+    requested: Mapping[str, str], refusal: Callable[[Mapping[str, str]], RpkError | None]
+) -> tuple[dict[str, str], dict[str, RpkError]]:
+    """Return the configs that a cluster accepts, and why it rejects the others. Another broker implementation
+    may not know them all.
+    """
+    rejected = {}
+    if refusal(requested) is not None:
+        for name, text in requested.items():
+            if (error := refusal({name: text})) is not None:
+                if error.name not in _REFUSED_CONFIG:
+                    raise error
+                rejected[name] = error
+    return {name: text for name, text in requested.items() if name not in rejected}, rejected
+
+
+def topic_command(run: Run, verb: str, name: str) -> str:
+    """Return the start of an `rpk topic` command for a topic of the run's cluster, for hints."""
+    profile = run.settings.profile
+    return f"rpk topic {verb} {name}" + (f" --profile {shlex.quote(profile)}" if profile else "")
 
 
 class Destination:
@@ -54,11 +77,13 @@ class Destination:
         self._expiring: TopicLimits | None = None
         """The limits of an existing topic, until a record is found that its retention would delete."""
         self._retains_less = False
+        self.partition_bytes_max: int | None = None
+        """The retention.bytes of an existing topic, if it is below that of the source."""
+        self._write_refusal: RpkError | None = None
 
     def command(self, verb: str) -> str:
         """Return the start of an `rpk topic` command for this topic, for hints."""
-        profile = self.run.settings.profile
-        return f"rpk topic {verb} {self.name}" + (f" --profile {shlex.quote(profile)}" if profile else "")
+        return topic_command(self.run, verb, self.name)
 
     @property
     def start_over(self) -> str:
@@ -107,34 +132,35 @@ class Destination:
         if (error := refusal({})) is not None:
             raise error
         requested = copy_configs.inherited(configs, new_topic.replicas, same_cluster=same_cluster)
-        self._final = self._accepted(requested, refusal)
+        self._final, rejected = _accepted(requested, refusal)
+        if rejected:
+            (fallback,) = client.topics.create([new_topic._replace(configs=self._final)], validate_only=True)
+            # The registry's topic is always compacted, which loses no schema.
+            self._leave_out(requested, rejected, {} if self.name == SCHEMAS else fallback.configs)
         immediate = {name: text for name, text in self._final.items() if not copy_configs.is_deferred(name)}
-        hold = self._accepted(copy_configs.HOLD, refusal, warn=False)
+        hold, _ = _accepted(copy_configs.HOLD, refusal)
         self._planned = new_topic._replace(configs=immediate | hold)
         self._batch_bytes_max = int(copy_configs.value(configs, "max.message.bytes", str(BATCH_BYTES)))
         self.extents = {partition.index: Extent(0, 0, 0) for partition in source.partitions}
         self.is_new = True
 
-    def _accepted(
+    def _leave_out(
         self,
         requested: Mapping[str, str],
-        refusal: Callable[[Mapping[str, str]], RpkError | None],
-        *,
-        warn: bool = True,
-    ) -> dict[str, str]:
-        """Return the configs that this cluster accepts. Another broker implementation may not know them all."""
-        if refusal(requested) is None:
-            return dict(requested)
-        accepted = {}
-        for name, text in requested.items():
-            error = refusal({name: text})
-            if error is None:
-                accepted[name] = text
-            elif error.name not in _REFUSED_CONFIG:
-                raise error
-            elif warn:
-                self.run.out.warning(f"cannot set {name}={text} on topic {self.name}: {error.cause}")
-        return accepted
+        rejected: Mapping[str, RpkError],
+        defaults: Mapping[str, str | None],
+    ) -> None:
+        """Name the rejected configs. Raises OperationFailed if a default in place of one would delete records."""
+        for name, error in rejected.items():
+            if (default := defaults.get(name)) and copy_configs.deletes_more(name, requested[name], default):
+                raise OperationFailed(
+                    f"topic {self.name} would delete records that the source keeps",
+                    cause=f"it would have {name}={default}, because its cluster rejects {requested[name]}: {error.cause}",
+                    hint="give the source a value that both clusters accept, or create the destination first",
+                    name="DESTINATION_CONFLICT",
+                )
+        for name, error in rejected.items():
+            self.run.out.warning(f"cannot set {name}={requested[name]} on topic {self.name}: {error.cause}")
 
     def _check(
         self, topic: Topic, source: Topic, configs: Mapping[str, Config], *, same_cluster: bool
@@ -156,21 +182,20 @@ class Destination:
         current_configs = topic_configs(self.client, self.name)
         self.topic, self.is_held = topic, copy_configs.is_held(current_configs)
         limits = TopicLimits.of(self.name, current_configs)
-        if refusal := limits.refusal(self.client):  # a copy with nothing left to write still succeeds
-            self.run.out.warning(f"{refusal.message}: {refusal.cause}")
+        self._write_refusal = limits.refusal(self.client)  # a copy with nothing left to write still succeeds
         if self.is_held:
             requested = copy_configs.inherited(configs, topic.replication_factor, same_cluster=same_cluster)
             deferred = {name: text for name, text in requested.items() if copy_configs.is_deferred(name)}
-            self._final = {
-                name: text for name, text in deferred.items() if name in current_configs
-            } | self._accepted(
-                {name: text for name, text in deferred.items() if name not in current_configs},
-                self._validate_alter,
-            )
+            unlisted = {name: text for name, text in deferred.items() if name not in current_configs}
+            _, rejected = _accepted(unlisted, self._validate_alter)
+            self._leave_out(unlisted, rejected, {})
+            self._final = {name: text for name, text in deferred.items() if name not in rejected}
         else:
             source_limits = TopicLimits.of(source.name, configs)
-            for warning in copy_configs.check_existing(source_limits, limits, self.command("alter-config")):
-                self.run.out.warning(warning)
+            if advice := copy_configs.check_existing(source_limits, limits, self.command("alter-config")):
+                self.run.out.caution(advice)
+            if copy_configs.retains_less(source_limits, limits, "retention.bytes"):
+                self.partition_bytes_max = limits.retention("retention.bytes")
             self._expiring = limits
             self._retains_less = copy_configs.retains_less(source_limits, limits, "retention.ms")
         self._batch_bytes_max = int(
@@ -212,13 +237,14 @@ class Destination:
 
     def write(self, pending: Mapping[int, Sequence[RawRecord]], codecs: Mapping[int, int]) -> None:
         """Append the records of each partition, and wait for their acknowledgements. Raises RpkError."""
+        if self._write_refusal is not None:
+            raise self._write_refusal
         self._check_retention(pending)
         self.create()
         if not self._dry_run:
             self.client.renew(self._timeout_s)
             self._producer.begin(self.client)
-        size = min(TRANSFORMED_BATCH_BYTES if self.transform else BATCH_BYTES, self._batch_bytes_max)
-        runs = {partition: split(records, size) for partition, records in pending.items()}
+        runs = {partition: self._split(records) for partition, records in pending.items()}
         self._check_transform()
         while due := {
             partition: records for partition, each in runs.items() if (records := next(each, None))
@@ -232,6 +258,15 @@ class Destination:
                 self._check_transform()
                 if failures:
                     raise failures[0]
+
+    def stored_bytes(self, partition: int, records: Sequence[RawRecord], codec: int) -> int:
+        """Return the size of the batches that `write` would send. Raises OperationFailed if one is too large."""
+        return sum(len(self._batch(partition, each, codec).data) for each in self._split(records))
+
+    def _split(self, records: Sequence[RawRecord]) -> Iterator[Sequence[RawRecord]]:
+        return split(
+            records, min(TRANSFORMED_BATCH_BYTES if self.transform else BATCH_BYTES, self._batch_bytes_max)
+        )
 
     def _check_transform(self) -> None:
         """Raise OperationFailed if the topic no longer has the transform that it had at the start."""

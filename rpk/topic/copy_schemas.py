@@ -7,7 +7,8 @@ Registry knows, or if a record header has its id or GUID.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any
 from uuid import UUID
 
@@ -20,57 +21,49 @@ from rpk.config.run import Run
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 
 LOOKUPS_MAX = 1_000
-"""A limit on lookups, since binary data can resemble any number of ids."""
+"""Binary data can resemble any number of ids. After this many, only those that the source lists are looked up."""
 _PREFIX_BYTES = 5
 _HEADER_SUFFIX = b"_schema_id"
 _SKIP = "--skip-schema-check copies the records without this check"
 
 
 class SchemaCheck:
-    """Compares each schema id once. `verified` lists the matching ids, without GUIDs; `complete` is False if
-    some were skipped.
-    """
+    """Compares each schema id once. `verified` lists the matching ids, without GUIDs."""
 
     def __init__(self, source: Run, destination: Run) -> None:
         self._source = source
         self._destination = destination
         self._seen: set[int | UUID] = set()
         self.verified: list[int] = []
-        self.complete = True
+        self._listed: set[int | UUID] | None = None
 
     def check(self, records: Iterable[RawRecord]) -> None:
-        """Raise OperationFailed if the destination's registry lacks a schema of these records, or has another under its id."""
+        """Raise OperationFailed if the destination's registry lacks a schema of these records, or has another under
+        its id, and RpkError if either registry cannot be asked.
+        """
         for _, _, payload in records:
-            if not self.complete:
-                return
             try:
                 tags = _tags(payload)
             except (IndexError, ValueError, WireError):
                 continue  # a malformed record has no id, and the destination refuses it
             for tag in tags:
                 if tag and tag[0] <= 1 and (tagged := split_tag(tag)) and tagged[0] not in self._seen:
-                    self._seen.add(tagged[0])
                     self._compare(tagged[0])
 
     def _compare(self, number: int | UUID) -> None:
-        if (isinstance(number, int) and not 0 < number < 2**31) or not self.complete:
+        if isinstance(number, int) and not 0 < number < 2**31:
             return
-        if len(self._seen) > LOOKUPS_MAX:
-            self._give_up(f"found more than {LOOKUPS_MAX} distinct IDs")
-            return
-        try:
-            at_source = _schema(self._source, number)
-        except RpkError as error:
-            self._give_up(f"cannot query the source Schema Registry: {error.message}")
-            return
-        if at_source is None:
-            return
-        try:
+        with _asking("source", number):
+            if len(self._seen) >= LOOKUPS_MAX:
+                if self._listed is None:
+                    self._listed = _listed_ids(self._source)
+                if number not in self._listed:
+                    return
+            self._seen.add(number)
+            if (at_source := _schema(self._source, number)) is None:
+                return
+        with _asking("destination", number):
             at_destination = _schema(self._destination, number)
-        except RpkError as error:
-            error.message = f"cannot check schema ID {number} at the destination: {error.message}"
-            error.hint = f"set registry.hosts in the destination profile; {_SKIP}"
-            raise
         if at_destination != at_source:
             # A GUID is a digest of the stored text, which an import may format differently.
             remedy = (
@@ -89,9 +82,23 @@ class SchemaCheck:
         if isinstance(number, int):
             self.verified.append(number)
 
-    def _give_up(self, why: str) -> None:
-        self.complete = False
-        self._source.out.warning(f"records appear to contain schema IDs, which are copied unchecked: {why}")
+
+@contextmanager
+def _asking(side: str, number: int | UUID) -> Iterator[None]:
+    """Say in a registry's error what it was asked for."""
+    try:
+        yield
+    except RpkError as error:
+        error.message = f"cannot check schema ID {number} at the {side}: {error.message}"
+        error.hint = f"check that registry, and registry.hosts in the {side} profile; if the records have no schemas, {_SKIP}"
+        raise
+
+
+def _listed_ids(run: Run) -> set[int | UUID]:
+    """Return the ids and GUIDs of a registry's schemas, in all contexts."""
+    with connect(run) as registry:
+        versions = registry.get_all("/schemas", deleted=True, subjectPrefix=":*:")
+    return {each["id"] for each in versions} | {UUID(each["guid"]) for each in versions if each.get("guid")}
 
 
 def _tags(payload: bytes) -> Iterable[bytes]:

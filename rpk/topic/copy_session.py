@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING
 
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.out.progress import Progress
-from rpk.out.wording import listed
 from rpk.topic.copy_reader import Checksum, KeyChecksum, read
 from rpk.topic.copy_stalls import Stalls
 
@@ -59,7 +58,8 @@ class CopySession:
         self._schemas = schemas
         self._interrupt = interrupt
         self._timeout_s = timeout_s
-        self._left = {partition: range(each.start, each.stable) for partition, each in extents.items()}
+        self._whole = {partition: range(each.start, each.stable) for partition, each in extents.items()}
+        self._left = dict(self._whole)
         self.expected = {partition: self._checksum() for partition in extents}
         self.present = dict.fromkeys(extents, 0)
 
@@ -92,14 +92,15 @@ class CopySession:
 
     def _check_transformed(self, checksums: Mapping[int, Checksum]) -> None:
         """Check what equal keys and timestamps leave open: where to resume, and whether the records are originals."""
-        destination, unchanged = self._destination, []
+        destination, is_changed = self._destination, False
         for partition, stored in checksums.items():
             expected = self.expected[partition]
             if not (stored.records and isinstance(stored, KeyChecksum) and isinstance(expected, KeyChecksum)):
                 continue
             if stored.whole.text == expected.whole.text:
-                unchanged.append(f"{destination.name}/{partition}")
-            elif stored.has_one_timestamp and (
+                continue
+            is_changed = True
+            if stored.has_one_timestamp and (
                 destination.extents[partition].start or self._left[partition].start != stored.records
             ):
                 raise OperationFailed(
@@ -109,30 +110,59 @@ class CopySession:
                     hint=destination.start_over,
                     name="DESTINATION_CONFLICT",
                 )
-        if unchanged:
-            self._run.out.warning(
-                f"the records already in {listed(unchanged)} equal those of the source: the on-write transform left "
-                f"them unchanged, or was deployed later. To mask them in that case, {destination.start_over}"
+        if destination.transform and not is_changed and any(self.present.values()):
+            raise OperationFailed(
+                f"topic {destination.name} may hold unmasked records",
+                cause=f"all its {sum(self.present.values())} records equal those of the source, so they may precede "
+                f"its on-write transform {destination.transform.name}, which does not change stored records",
+                hint=destination.start_over,
+                name="DESTINATION_CONFLICT",
             )
+
+    def check_size(self) -> None:
+        """Raise OperationFailed if a partition of the source exceeds the destination's smaller retention.bytes."""
+        destination, sizes = self._destination, dict.fromkeys(self._whole, 0)
+        if (limit := destination.partition_bytes_max) is None:
+            return
+        with closing(self._portions(self._whole, "measuring")) as portions:
+            for pending, codecs in portions:
+                for partition, records in pending.items():
+                    sizes[partition] += destination.stored_bytes(partition, records, codecs[partition])
+                    if sizes[partition] > limit:
+                        raise OperationFailed(
+                            f"topic {destination.name} would delete records that the source keeps",
+                            cause=f"{self._source}/{partition} exceeds its retention.bytes of {limit}",
+                            hint=f"{destination.command('alter-config')} --set retention.bytes=-1, or the value of the source",
+                            name="DESTINATION_CONFLICT",
+                        )
 
     def copy(self, description: str) -> None:
         """Write the remaining records. Raises RpkError."""
+        with closing(self._portions(self._left, description)) as portions:
+            for pending, codecs in portions:
+                for partition, records in pending.items():
+                    self._take(partition, records)
+                self._destination.write(pending, codecs)
+        self._destination.create()
+
+    def _portions(
+        self, offsets: Mapping[int, range], description: str
+    ) -> Generator[tuple[dict[int, list[RawRecord]], dict[int, int]]]:
+        """Yield the source's records and compression codecs by partition, about `PENDING_BYTES_MAX` at a time."""
         pending: dict[int, list[RawRecord]] = defaultdict(list)
         codecs: dict[int, int] = {}
         size = 0
-        ranges = {(self._source, index): offsets for index, offsets in self._left.items()}
+        ranges = {(self._source, index): each for index, each in offsets.items()}
         with closing(self._read_source(ranges, description)) as chunks:
             for partition, codec, records in chunks:
-                self._take(partition, records)
                 pending[partition] += records
                 codecs[partition] = codec or codecs.get(partition, 0)
                 size += sum(len(record[2]) for record in records) + len(records) * _RECORD_OVERHEAD_BYTES
                 if size >= PENDING_BYTES_MAX:
-                    self._destination.write(pending, codecs)
+                    yield pending, codecs
                     pending, codecs, size = defaultdict(list), {}, 0
         if pending:
-            self._destination.write(pending, codecs)
-        self._destination.create()
+            yield pending, codecs
 
     def read_back(self) -> dict[int, Checksum]:
         """Read the whole destination and return each partition's checksum."""

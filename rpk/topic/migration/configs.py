@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from typing import TYPE_CHECKING, NamedTuple
 
 from engine.model.topic_properties import TOPIC_PROPERTIES
@@ -33,19 +32,9 @@ class Difference(NamedTuple):
     @property
     def deletes_records(self) -> bool:
         """Whether the destination's value deletes records that the source's keeps."""
-        if self.destination is None:
-            return False
-        if self.name == "cleanup.policy":
-            return any(each in self.destination and each not in self.source for each in ("delete", "compact"))
-        return _is_lifetime(self.name) and _lifetime(self.destination) < _lifetime(self.source)
-
-
-def _is_lifetime(name: str) -> bool:
-    return copy_configs.rules(name).on_migration == "lifetime"
-
-
-def _lifetime(text: str) -> float:
-    return math.inf if int(text) < 0 else int(text)
+        return self.destination is not None and copy_configs.deletes_more(
+            self.name, self.source, self.destination
+        )
 
 
 def differences(topic: str, source: Configs, destination: Configs, replicas: int) -> Iterator[Difference]:
@@ -76,7 +65,7 @@ def _canonical(name: str, text: str) -> object:
     if name == "cleanup.policy":
         return frozenset(map(str.strip, text.split(",")))
     if text.lstrip("-").isdecimal():
-        return -1 if int(text) < 0 and _is_lifetime(name) else int(text)
+        return -1 if int(text) < 0 and copy_configs.is_lifetime(name) else int(text)
     try:
         return float(text)
     except ValueError:

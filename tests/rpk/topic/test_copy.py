@@ -13,13 +13,16 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 
+from rpk.client.kafka.topics import CreatedTopic, Topics
 from rpk.client.records.batch_producer import BatchProducer
-from rpk.topic import copy, copy_reader, copy_session
+from rpk.out.errors import OperationFailed
+from rpk.topic import copy, copy_reader, copy_schemas, copy_session
 from rpk.topic.copy_configs import HOLD
 from rpk.topic.copy_destination import Destination
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask
 from tests.support.data.topic_contents import COMMITTED, contents, fill
+from tests.support.ports import free_port
 
 pytestmark = pytest.mark.integration
 
@@ -177,6 +180,7 @@ def describe(broker, topic):
         ("-c message.timestamp.type=LogAppendTime", "would overwrite the record timestamps"),
         ("-c cleanup.policy=compact", "the destination is compacted, but the source is not"),
         ("-c retention.ms=3600000", "is older than its retention.ms of 3600000"),
+        ("-c retention.ms=-1 -c retention.bytes=100", "exceeds its retention.bytes of 100"),
     ],
 )
 def test_a_destination_that_would_not_keep_the_records_is_refused(rpk, here, flags, expected_error):
@@ -431,7 +435,7 @@ def test_a_masking_copy_resumes_and_catches_up(rpk, here, admin, after_first_wri
     assert 0 < len(values(here, name)) < 300
     resumed = rpk(f"topic copy {source} {name}")
     assert "counts, keys and timestamps match. Values and headers were not compared" in resumed.stdout
-    assert "equal those of the source" not in resumed.stderr
+    assert resumed.stderr == ""
     rpk.produce(source, "300\n", "-k key")
     report = rpk.json(f"topic copy {source} {name}")
     assert (report["verified"], report["copied"]) == (True, 1)
@@ -468,10 +472,21 @@ def test_a_masking_copy_does_not_resume_after_a_trim(rpk, here, admin, timestamp
     assert values(here, name) == before
 
 
-def test_originals_from_before_the_transform_are_reported(rpk, admin):
+def test_originals_from_before_the_transform_are_refused(rpk, here, admin):
     source, name = rpk.topic(records=2), new_name()
     rpk(f"topic copy {source} {name}")
-    assert f"{name}/0 equal those of the source" in rpk(f"topic copy {source} {mask(rpk, name)}").stderr
+    rpk.produce(source, "2\n")
+    assert "may hold unmasked records" in rpk(f"topic copy {source} {mask(rpk, name)}", status=1).stderr
+    assert values(here, name) == [0, 1]
+
+
+def test_a_masking_copy_resumes_if_one_partition_needed_no_mask(rpk, admin):
+    source, name = new_name(), new_name()
+    rpk(f"topic create {source} {name} -p 2")
+    mask(rpk, name, 'export default (r) => (r.value == "secret" ? { ...r, value: "x" } : r)')
+    rpk.produce(source, "secret\n", "-p 0")
+    rpk.produce(source, "public\n", "-p 1")
+    assert [rpk(f"topic copy {source} {name}").stderr for _ in range(2)] == ["", ""]
 
 
 def test_a_transform_that_is_deleted_stops_the_copy(rpk, here, admin, after_first_write):
@@ -481,9 +496,11 @@ def test_a_transform_that_is_deleted_stops_the_copy(rpk, here, admin, after_firs
     assert max(values(here, name)) == 0
 
 
-def test_a_new_destination_without_the_transform_of_the_source_gets_a_warning(rpk, admin):
-    source = mask(rpk, rpk.topic(records=2))
-    assert "are copied unmasked" in rpk(f"topic copy {source} {new_name()}").stderr
+def test_a_new_destination_without_the_transform_of_the_source_is_refused(rpk, admin):
+    source, name = mask(rpk, rpk.topic(records=2)), new_name()
+    assert f"rpk topic create {name} -p 1" in rpk(f"topic copy {source} {name}", status=1).stderr
+    rpk(f"topic create {name} -p 1")
+    assert rpk(f"topic copy {source} {name}").stderr == ""
 
 
 @pytest.mark.parametrize(("quota", "side"), [("producer", "destination"), ("consumer", "source")])
@@ -497,15 +514,80 @@ def test_a_quota_is_named(rpk, quota, side, monkeypatch):
     assert f"a quota of the {side} throttles" in rpk(f"topic copy {source} {new_name()} {dry_run}").stderr
 
 
-def test_a_record_that_has_expired_in_both_topics_is_copied_quietly(rpk):
+def test_a_record_that_has_expired_in_both_topics_is_copied_quietly(rpk, here):
     source, name = rpk.topic(), rpk.topic()
-    stamped(rpk, source, (5,))
+    producer = Producer({"bootstrap.servers": here.bootstrap})
+    producer.produce(source, b"1", timestamp=5)
+    assert producer.flush(60) == 0
     assert "warning" not in rpk(f"topic copy {source} {name}").stderr
 
 
-def test_the_copy_of_an_unfinished_copy_warns(rpk):
-    name = rpk.topic(f"-c retention.ms={HOLD['retention.ms']}", records=1)
-    assert "is itself an unfinished copy" in rpk(f"topic copy {name} {new_name()}").stderr
+def test_the_copy_of_an_unfinished_copy_is_refused(rpk):
+    source, name = rpk.topic(f"-c retention.ms={HOLD['retention.ms']}", records=1), new_name()
+    assert "is itself an unfinished copy" in rpk(f"topic copy {source} {name}", status=1).stderr
+    rpk(f"topic describe {name}", status=5)
+    rpk(f"topic alter-config {source} --set retention.ms=-1")
+    rpk(f"topic copy {source} {name}")
+
+
+def test_a_size_limit_that_holds_the_records_is_accepted_quietly(rpk):
+    source, name = rpk.topic(), rpk.topic("-c retention.bytes=10000")
+    rpk(f"topic produce {source} -z zstd", stdin=("x" * 1000 + "\n") * 100)  # fits only when compressed
+    assert rpk(f"topic copy {source} {name}").stderr == ""
+
+
+def test_a_dry_run_fails_if_the_destination_accepts_no_writes(rpk, monkeypatch):
+    source, name, complete = rpk.topic(records=1), rpk.topic(), new_name()
+    rpk(f"topic copy {source} {complete}")
+    refusal = OperationFailed("cannot produce", cause="it is a read replica")
+    monkeypatch.setattr("rpk.topic.produce_limits.TopicLimits.refusal", lambda *_: refusal)
+    assert "it is a read replica" in rpk(f"topic copy {source} {name} --dry-run", status=1).stderr
+    assert rpk(f"topic copy {source} {complete}").stderr == ""
+
+
+@pytest.mark.parametrize(
+    ("config", "status"),
+    [("retention.ms=-1", 1), ("cleanup.policy=compact", 1), ("segment.bytes=2000000", 0)],
+)
+def test_a_rejected_config_stops_the_copy_if_the_default_deletes_more(rpk, monkeypatch, config, status):
+    source, name, create = rpk.topic(f"-c {config}"), new_name(), Topics.create
+
+    def create_with_policy(self, topics, **options):
+        if config.partition("=")[0] in topics[0].configs:
+            return [CreatedTopic(name, OperationFailed("refused", cause="policy", name="POLICY_VIOLATION"))]
+        return create(self, topics, **options)
+
+    monkeypatch.setattr(Topics, "create", create_with_policy)
+    stderr = rpk(f"topic copy {source} {name}", status).stderr
+    assert ("would delete records" if status else f"cannot set {config}") in stderr
+    rpk(f"topic describe {name}", status=5 if status else 0)
+
+
+def test_schema_ids_are_not_copied_while_the_source_registry_is_down(rpk, there, monkeypatch):
+    plain, tagged = rpk.topic(records=1), rpk.topic()
+    rpk.produce(tagged, "\0\0\0\0\1a\n")
+    monkeypatch.setenv("RPK_REGISTRY_HOSTS", f"127.0.0.1:{free_port()}")
+    line = f"topic copy {tagged} {tagged} --to-profile there"
+    assert "cannot check schema ID 1 at the source" in rpk(f"{line} --timeout 3s", status=3).stderr
+    rpk(f"topic describe {tagged} -X brokers={there.bootstrap}", status=5)
+    rpk(f"{line} --skip-schema-check")
+    assert rpk(f"topic copy {plain} {plain} --to-profile there").stderr == ""
+
+
+def test_a_schema_id_is_checked_after_many_keys_that_resemble_one(rpk, here, tmp_path, monkeypatch):
+    monkeypatch.setattr(copy_schemas, "LOOKUPS_MAX", 3)
+    name, producer = rpk.topic(), Producer({"bootstrap.servers": here.bootstrap})
+    for number in range(1000, 1010):
+        producer.produce(name, b"text", number.to_bytes(5))
+    assert producer.flush(60) == 0
+    with BrokerProcess(tmp_path / "registry", registry={}) as other:
+        monkeypatch.setenv("RPK_REGISTRY_HOSTS", other.registry_url)
+        number = ask(other.registry_url, "POST", "/subjects/a/versions", {"schema": '"float"'})[1]["id"]
+        line = f"topic copy {name} {name} --to-profile there"
+        assert rpk(line).stderr == ""
+        producer.produce(name, number.to_bytes(5) + bytes(4))
+        assert producer.flush(60) == 0
+        assert f"records use schema ID {number}" in rpk(line, status=1).stderr
 
 
 def test_the_documented_backup_restores_the_same_records(rpk, here):
