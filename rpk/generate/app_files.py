@@ -40,8 +40,19 @@ def produce():
         sys.exit("no broker has answered within 30 seconds")
 
 
+def handle(record):
+    sys.stdout.buffer.write((record.value() or b"") + b"\\n")
+    sys.stdout.buffer.flush()
+
+
 def consume():
-    consumer = Consumer({**SETTINGS, "group.id": TOPIC + "-app", "auto.offset.reset": "earliest"})
+    consumer = Consumer({
+        **SETTINGS,
+        "group.id": TOPIC + "-app",
+        "auto.offset.reset": "earliest",
+        "isolation.level": "read_committed",
+        "enable.auto.offset.store": False,  # otherwise a record is committed even if handling it fails
+    })
     consumer.subscribe([TOPIC])
     try:
         while True:
@@ -50,7 +61,8 @@ def consume():
                 continue
             if record.error():
                 sys.exit(str(record.error()))
-            print((record.value() or b"").decode(), flush=True)
+            handle(record)
+            consumer.store_offsets(record)
     except KeyboardInterrupt:
         pass
     finally:
@@ -85,12 +97,19 @@ async function produce() {
   await producer.disconnect()
 }
 
+// A record is committed only after this has succeeded. console.log would hide a failed write.
+function handle({ message }) {
+  return new Promise((resolve, reject) => {
+    process.stdout.write(`${message.value ?? ''}\\n`, (error) => (error ? reject(error) : resolve()))
+  })
+}
+
 async function consume() {
-  const consumer = kafka.consumer({ groupId: `${topic}-app` })
+  const consumer = kafka.consumer({ groupId: `${topic}-app`, readUncommitted: false })
   process.once('SIGINT', () => consumer.disconnect())
   await consumer.connect()
   await consumer.subscribe({ topic, fromBeginning: true })
-  await consumer.run({ eachMessage: async ({ message }) => console.log(`${message.value ?? ''}`) })
+  await consumer.run({ eachMessage: handle })
 }
 
 await (process.argv[2] === 'produce' ? produce : consume)()
@@ -188,8 +207,18 @@ func produce(ctx context.Context) {
 	must(lines.Err())
 }
 
+func handle(record *kgo.Record) error {
+	_, err := fmt.Println(string(record.Value))
+	return err
+}
+
 func consume(ctx context.Context) {
-	client, err := kgo.NewClient(append(options(), kgo.ConsumerGroup(topic+"-app"), kgo.ConsumeTopics(topic))...)
+	client, err := kgo.NewClient(append(options(),
+		kgo.ConsumerGroup(topic+"-app"),
+		kgo.ConsumeTopics(topic),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.AutoCommitMarks(), // commits only the records that are marked as handled
+	)...)
 	must(err)
 	defer client.Close()
 	for {
@@ -198,7 +227,10 @@ func consume(ctx context.Context) {
 			return
 		}
 		must(fetches.Err())
-		fetches.EachRecord(func(record *kgo.Record) { fmt.Println(string(record.Value)) })
+		for record := range fetches.RecordsAll() {
+			must(handle(record))
+			client.MarkCommitRecords(record)
+		}
 	}
 }
 
@@ -224,6 +256,7 @@ require github.com/twmb/franz-go v1.22.4
 JAVA = """\
 import java.io.BufferedReader;
 import java.io.FileReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.Reader;
 import java.time.Duration;
@@ -264,9 +297,18 @@ public class App {
     }
   }
 
-  static void consume(Properties settings) {
+  static void handle(ConsumerRecord<String, String> record) throws IOException {
+    System.out.println(record.value());
+    if (System.out.checkError()) {
+      throw new IOException("cannot write to stdout");
+    }
+  }
+
+  static void consume(Properties settings) throws IOException {
     settings.put("group.id", TOPIC + "-app");
     settings.put("auto.offset.reset", "earliest");
+    settings.put("isolation.level", "read_committed");
+    settings.put("enable.auto.commit", "false"); // otherwise close() commits records that were not handled
     var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
     Thread main = Thread.currentThread();
     Runtime.getRuntime().addShutdownHook(new Thread(() -> {
@@ -280,8 +322,12 @@ public class App {
     try (consumer) {
       consumer.subscribe(List.of(TOPIC));
       while (true) {
-        for (ConsumerRecord<String, String> each : consumer.poll(Duration.ofSeconds(1))) {
-          System.out.println(each.value());
+        var records = consumer.poll(Duration.ofSeconds(1));
+        for (var each : records) {
+          handle(each);
+        }
+        if (!records.nextOffsets().isEmpty()) {
+          consumer.commitAsync(); // close() waits for it
         }
       }
     } catch (WakeupException ended) {

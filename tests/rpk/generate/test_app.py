@@ -10,9 +10,11 @@ import stat
 import subprocess
 import sys
 import time
+from contextlib import closing
 from unittest.mock import MagicMock
 
 import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.interop.conftest import (  # noqa: F401 - fixtures
     go_module,
@@ -20,8 +22,9 @@ from tests.interop.conftest import (  # noqa: F401 - fixtures
     java_installed,
     kafkajs_home,
 )
+from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.local_cluster import LocalCluster
-from tests.support.waiting import WAIT_SECONDS_MAX
+from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
 
 @pytest.fixture(scope="module")
@@ -95,34 +98,102 @@ def test_python_app_produces_and_consumes_as_a_new_user(secure, tmp_path):
 
 @pytest.mark.interop
 @pytest.mark.timeout(300)
-def test_javascript_app_produces_and_consumes(secure, tmp_path, kafkajs_home):  # noqa: F811
+def test_javascript_app_produces_and_consumes(secure, tmp_path, request):
     project = tmp_path / "javascript"
     secure.rpk("generate", "app", "-l", "javascript", "-o", str(project))
-    (project / "node_modules").symlink_to(kafkajs_home / "node_modules")
-    produce_and_consume(["node", "app.mjs"], project)
+    produce_and_consume(built("javascript", project, request), project)
 
 
 @pytest.mark.interop
 @pytest.mark.timeout(300)
 @pytest.mark.soak
-def test_java_app_produces_and_consumes(secure, tmp_path, java_class_path):  # noqa: F811
+def test_java_app_produces_and_consumes(secure, tmp_path, request):
     project = tmp_path / "java"
     secure.rpk("generate", "app", "-l", "java", "-o", str(project))
-    words = ["java", "-Xmx128m", "-cp", java_class_path, "src/main/java/App.java"]
-    produce_and_consume(words, project)
+    produce_and_consume(built("java", project, request), project)
 
 
 @pytest.mark.interop
 @pytest.mark.timeout(600)
 @pytest.mark.soak
-def test_go_app_produces_and_consumes(secure, tmp_path, go_module):  # noqa: F811
+def test_go_app_produces_and_consumes(secure, tmp_path, request):
     project = tmp_path / "go"
     secure.rpk("generate", "app", "-o", str(project))
-    # Use the module versions that are in the cache.
-    for name in ("go.mod", "go.sum"):
-        shutil.copy(go_module / name, project / name)
-    subprocess.run(["go", "build", "-o", "app", "."], cwd=project, check=True, timeout=500)
-    produce_and_consume(["./app"], project)
+    produce_and_consume(built("go", project, request), project)
+
+
+def built(language, project, request):
+    """Prepare a generated project, and return the command that runs it."""
+    if language == "javascript":
+        (project / "node_modules").symlink_to(request.getfixturevalue("kafkajs_home") / "node_modules")
+        return ["node", "app.mjs"]
+    if language == "java":
+        return [
+            "java",
+            "-Xmx128m",
+            "-cp",
+            request.getfixturevalue("java_class_path"),
+            "src/main/java/App.java",
+        ]
+    if language == "go":
+        for name in ("go.mod", "go.sum"):  # the module versions that are in the cache
+            shutil.copy(request.getfixturevalue("go_module") / name, project / name)
+        subprocess.run(["go", "build", "-o", "app", "."], cwd=project, check=True, timeout=500)
+        return ["./app"]
+    return [sys.executable, "app.py"]
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.skipif(not os.path.exists("/dev/full"), reason="only Linux has /dev/full")
+@pytest.mark.parametrize(
+    "language",
+    [
+        pytest.param("python", marks=pytest.mark.integration),
+        pytest.param("javascript", marks=pytest.mark.interop),
+        pytest.param("java", marks=[pytest.mark.interop, pytest.mark.soak]),
+        pytest.param("go", marks=[pytest.mark.interop, pytest.mark.soak]),
+    ],
+)
+def test_app_reads_committed_records_and_commits_only_handled_ones(invoke, tmp_path, request, language):
+    project, log = tmp_path / "project", tmp_path / "consumed"
+    with BrokerProcess(tmp_path / "broker") as broker:
+        brokers = ("-X", f"brokers={broker.bootstrap}")
+        assert invoke("topic", "create", "orders", "-p", "1", *brokers).status == 0
+        assert invoke("generate", "app", "-l", language, "-o", str(project), *brokers).status == 0
+        consume = [*built(language, project, request), "consume"]
+        producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": "shop"})
+        producer.init_transactions(WAIT_SECONDS_MAX)
+        for value in ("first", "aborted", "last"):  # at offsets 0, 2 and 4
+            producer.begin_transaction()
+            producer.produce("orders", value)
+            assert producer.flush(WAIT_SECONDS_MAX) == 0
+            (producer.abort_transaction if value == "aborted" else producer.commit_transaction)(
+                WAIT_SECONDS_MAX
+            )
+        del producer  # or it logs failed connections after the test
+        observer = Consumer({"bootstrap.servers": broker.bootstrap, "group.id": "orders-app"})
+
+        def committed():
+            return observer.committed([TopicPartition("orders", 0)], WAIT_SECONDS_MAX)[0].offset
+
+        with closing(observer), open("/dev/full", "w") as full, log.open("w") as output:
+            failed = subprocess.run(consume, cwd=project, stdout=full, timeout=WAIT_SECONDS_MAX, check=False)
+            assert failed.returncode != 0
+            assert committed() <= 0
+            with subprocess.Popen(
+                consume,
+                cwd=project,
+                stdout=output,
+                preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
+            ) as app:
+                try:
+                    wait_until(lambda: "last" in log.read_text(), "the app prints the last record")
+                    app.send_signal(signal.SIGINT)
+                    assert app.wait(WAIT_SECONDS_MAX) in (0, 130)
+                finally:
+                    app.kill()
+            assert log.read_text().split() == ["first", "last"]
+            assert committed() >= 5
 
 
 def test_invalid_flags_are_rejected(invoke):
