@@ -166,14 +166,18 @@ class RecordConsumer(Source):
         if not self._rebalanced:  # after a rebalance, a partition may start again at an earlier offset
             messages = self._in_order(messages, events)
         if messages:
-            keys = zip(map(Message.topic, messages), map(Message.partition, messages), strict=True)
-            lasts: dict[Any, Record] = dict(zip(keys, messages, strict=True))
-            positions = {
-                key: Position.of(last.offset() + 1, last.leader_epoch()) for key, last in lasts.items()
-            }
+            lasts = self._lasts(messages)
+            positions = {_key(last): Position.of(last.offset() + 1, last.leader_epoch()) for last in lasts}
             self._positions |= positions
             events.insert(0, Records(messages, positions))
         return events + [event for message in errors if (event := self._event(message))]
+
+    def _lasts(self, records: list[Record]) -> Iterable[Record]:
+        """Return the last record of each partition. Pairs as keys would slow a read of one topic by a tenth."""
+        keys: Iterable[object] = map(Message.partition, records)
+        if len(self._topics_read) > 1:
+            keys = zip(map(Message.topic, records), keys, strict=True)
+        return dict(zip(keys, records, strict=True)).values()
 
     def _dequeue(self, limit: int) -> list[Record]:
         """Return up to `limit` queued messages, without waiting."""

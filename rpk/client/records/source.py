@@ -91,18 +91,23 @@ class Source(ABC):
         self._cluster = cluster
         self._positions: dict[TopicPartition, Position] = {}
         self._unchecked: set[TopicPartition] = set()
+        self._topics_read: set[str] = set()
         self._check_due_s = 0.0
         self._events: list[Event] = []
 
     def add(self, starts: Mapping[TopicPartition, Position]) -> None:
         """Read these partitions from positions that were just listed."""
-        self._positions |= starts
+        self._note(starts)
         self._start(starts)
 
     def add_unchecked(self, starts: Mapping[TopicPartition, Position]) -> None:
         """Read these partitions once their positions are checked. An offset may be EARLIEST or LATEST."""
-        self._positions |= starts
+        self._note(starts)
         self._unchecked |= starts.keys()
+
+    def _note(self, starts: Mapping[TopicPartition, Position]) -> None:
+        self._positions |= starts
+        self._topics_read.update(topic for topic, _ in starts)
 
     def finish(self, keys: Collection[TopicPartition]) -> None:
         """Stop fetching these partitions."""
