@@ -248,7 +248,7 @@ func main() {
 GO_MOD = """\
 module app
 
-go 1.24
+go 1.27
 
 require github.com/twmb/franz-go v1.22.4
 """
@@ -344,7 +344,7 @@ POM = """\
   <artifactId>app</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <exec.mainClass>App</exec.mainClass>
   </properties>
