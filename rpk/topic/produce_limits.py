@@ -101,12 +101,12 @@ class TopicLimits:
             return 0
         return int(time.time() * 1000) - retention_ms
 
-    def expiry_warning(self, record: str, alter: str = "") -> str:
+    def expiry_warning(self, record: str, alter: str) -> str:
         """Return the warning about the first expired `record`. alter: the command that changes the configs."""
         return (
             f"{record} is older than the retention.ms of topic {self.name} ({self.retention('retention.ms')}), "
             "so retention may delete it and others like it within minutes; to keep them, run "
-            f"{alter or f'rpk topic alter-config {self.name}'} --set retention.ms=-1"
+            f"{alter} --set retention.ms=-1"
         )
 
     @property
