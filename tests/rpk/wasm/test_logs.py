@@ -1,32 +1,24 @@
 """Tests of how `rpk transform logs` selects one transform's lines from the shared log topic."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
+from rpk.client.records.raw_records import encode_payload
 from rpk.wasm import log_lines, logs
 
 PARTITION = (log_lines.TOPIC, 0)
 
 
-class Message:
-    def __init__(self, offset):
-        self._offset = offset
+class Batch:
+    def __init__(self, offsets):
+        self.key, self.header, self.offsets = PARTITION, SimpleNamespace(base_offset=offsets.start), offsets
 
-    def offset(self):
-        return self._offset
-
-    def topic(self):
-        return PARTITION[0]
-
-    def partition(self):
-        return PARTITION[1]
-
-    def key(self):
-        return b"mask" if self._offset % 1000 == 0 else b"other"
-
-    def value(self):
-        return b"{" if self._offset == 5000 else json.dumps({"at": self._offset}).encode()
+    def raw_records(self, stop):
+        for offset in range(self.offsets.start, min(self.offsets.stop, stop)):
+            value = b"{" if offset == 5000 else json.dumps({"at": offset}).encode()
+            yield offset, 0, encode_payload(b"mask" if offset % 1000 == 0 else b"other", value, ())
 
 
 class Source:
@@ -44,17 +36,13 @@ class Source:
     def finish(self, _partitions):
         pass
 
-    def fetch(self, _timeout_s):
-        messages = [Message(offset) for offset in range(self.at, min(self.at + 700, self.end))]
-        self.at += len(messages)
-        if not messages:
-            self.reached[PARTITION] = self.end
-        return messages
+    def positions(self):
+        return {PARTITION: self.at}
 
-
-class Run:
-    def timeout_s(self):
-        return 5
+    def fetch_batches(self, _timeout_s):
+        offsets = range(self.at, min(self.at + 700, self.end))
+        self.at += len(offsets)
+        return [Batch(offsets)] if offsets else []
 
 
 @pytest.mark.parametrize(
@@ -69,7 +57,7 @@ class Run:
 )
 def test_last_lines_are_searched_backwards_from_the_end(start, end, count, expected, starts):
     source = Source(end)
-    lines = log_lines._last_lines(Run(), source, PARTITION, b"mask", start, end, count)
+    lines = log_lines._last_lines(source, PARTITION, b"mask", start, end, count)
     assert [line["at"] for line in lines] == expected
     assert source.starts == starts
 
@@ -94,9 +82,9 @@ def test_unknown_transform_is_distinguished_from_an_empty_log(invoke, monkeypatc
 
 def test_lines_stop_at_the_end_offset_or_follow():
     source = Source(3_500)
-    lines = log_lines._lines(Run(), source, PARTITION, b"mask", 0, 2_001)
+    lines = log_lines._lines(source, PARTITION, b"mask", 0, 2_001)
     assert [line["at"] for line in lines] == [0, 1000, 2000]
-    following = log_lines._lines(Run(), source, PARTITION, b"mask", 2_500, None)
+    following = log_lines._lines(source, PARTITION, b"mask", 2_500, None)
     assert next(following)["at"] == 3000
     source.end = 4_001
     assert next(following)["at"] == 4000
