@@ -63,7 +63,7 @@ class Read:
         self._limit = int(line.get("--num", "0")) or None
         start, end = selection.bounds(line)
         self._has_end = end is not None
-        logs = {place: log for place, log in logs.items() if self._selects(*place)}
+        logs = self._selected(logs)
         self._gaps = [place for place, log in logs.items() if commits.get(place, log.start) < log.start]
         self._refusal = self._status_before_reading(logs, start)
         self._queues = {} if self._refusal else {at: self._queue(at, log) for at, log in logs.items()}
@@ -74,10 +74,13 @@ class Read:
         self._fails = any(queue.fails for queue in self._queues.values())
         self._final_status = self._status_after_all_records()
 
-    def _selects(self, topic: str, partition: int) -> bool:
-        is_regex, numbers = self._line.is_set("--regex"), self._numbers()
-        is_named = any(re.fullmatch(each, topic) if is_regex else each == topic for each in self._line.topics)
-        return is_named and (not numbers or partition in numbers)
+    def _selected(self, logs: dict[Place, Log]) -> dict[Place, Log]:
+        patterns = self._line.topics if self._line.is_set("--regex") else [*map(re.escape, self._line.topics)]
+        topics = {topic for topic, _ in logs if any(re.fullmatch(each, topic) for each in patterns)}
+        numbers = self._numbers()
+        if any((topic, number) not in logs for topic in topics for number in numbers):
+            raise Unspecified("a partition that does not exist")
+        return {at: log for at, log in logs.items() if at[0] in topics and (not numbers or at[1] in numbers)}
 
     def _numbers(self) -> set[int]:
         return {int(number) for each in self._line.every("--partitions") for number in each.split(",")}
@@ -89,8 +92,6 @@ class Read:
             return 2
         if self._line.get("--group") and "%[" in self._format:
             raise Unspecified("whether a group can print watermarks")
-        if not logs or any((topic, number) not in logs for topic, _ in logs for number in self._numbers()):
-            raise Unspecified("a partition that does not exist")
         if start.isdigit() and any(0 < int(start) < log.start for log in logs.values()):
             return 1
         if any(self._commits.get(place, 0) > log.end for place, log in logs.items()):
@@ -113,10 +114,8 @@ class Read:
             if record.offset >= horizon:
                 behind.append(is_wanted)
                 continue
-            translated = self._translated(record)
-            if not is_wanted and translated is None:
-                raise Unspecified("whether --translate sees records that a filter rejects")
             if is_wanted:
+                translated = self._translated(record)
                 if translated is None or line.get("--exec") == EXEC_FAILING.format(record.offset):
                     return replace(queue, fails=True, commit_max=record.offset)
                 queue.due.append(translated)
@@ -131,11 +130,8 @@ class Read:
 
     def _translated(self, record: Record) -> Record | None:
         """Return None if the command fails."""
-        line = self._line
-        if not (command := line.get("--translate")) or record.value is None:
+        if not (command := self._line.get("--translate")) or record.value is None:
             return record
-        if line.get("--filter-value") or any("v:" in each for each in line.every("--grep")):
-            raise Unspecified("whether filters see the translated value")
         if command == TRANSLATE_FAILING:
             return None if b"error" in record.value else replace(record, value=b"fine")
         return replace(record, value={TRANSLATE_TO_UPPER: record.value.upper()}[command])
@@ -177,7 +173,7 @@ class Read:
     def _normalized(self, stdout: bytes) -> bytes:
         if self._format not in formats.JSON_FORMATS:
             return stdout
-        is_pretty = self._line.is_set("--pretty-print", default=not self._line.is_set("--no-pretty-print"))
+        is_pretty = self._line.is_set("--pretty-print", default=True)
         try:
             return formats.normalize(stdout, is_indented=self._format == "json" and is_pretty)
         except ValueError as error:

@@ -54,6 +54,7 @@ ANONYMOUS_LAYOUTS = ("value", r"%k %v\n", r"\n")
 LOSSLESS_LAYOUTS = (
     r"%K{big32}%k%V{big32}%v", r"%p %d k%k{hex} v%v{base64}\n", r"%K{big32}%k%V{big32}%v%H{big32}%h{%K %k%V %v}",
 )  # fmt: skip
+SCANS = ("--full-scan", "--full-scan=false", "--no-full-scan")
 HARMLESS = (
     ["--raw"], ["--rack", "a"], ["--fetch-max-bytes", "2KiB"], ["--fetch-max-partition-bytes", "1KiB"],
     ["--fetch-max-wait", "10ms"],
@@ -172,7 +173,11 @@ def read(
     while True:
         argv = ["consume", *words, *(_group(rng, group) if group else _range(rng, logs))]
         argv += [*_filters(rng), *_limits(rng), *_output(rng, logs)]
-        argv += _maybe(rng, 0.25, rng.choice(("--read-committed", *["--read-committed=false"] * 3)))
+        argv += _maybe(
+            rng,
+            0.25,
+            rng.choice(("--read-committed", "--no-read-committed", *["--read-committed=false"] * 2)),
+        )
         argv += _maybe(rng, 0.15, *rng.choice(HARMLESS))
         with suppress(Unspecified):
             try:
@@ -211,7 +216,7 @@ def _range(rng: Random, logs: dict[Place, Log]) -> list[str]:
             ["-o", f"{first}{end}"], ["-o", f"{first}:{first + rng.choice((1, 3, 6, 2000))}"],
             ["-o", f"+{rng.randint(1, 6)}{end}"], ["-o", f"-{count}{end}"],
             ["--tail", str(count), *(["-o", end] if end else [])], ["-o", times[0] + end],
-            ["-o", ":".join(times)], ["-o", ":".join(times), rng.choice(("--full-scan", "--full-scan=false"))],
+            ["-o", ":".join(times)], ["-o", ":".join(times), rng.choice(SCANS)],
         )
     )  # fmt: skip
     numbers = sorted({str(number) for _, number in logs})

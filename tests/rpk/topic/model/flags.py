@@ -6,7 +6,7 @@ CONSUME = (
     "-o --offset=", "-n --num=", "-f --format=", "-g --group=", "-p --partitions=", "-r --regex", "--tail=",
     "-G --grep=", "--filter-key=", "--filter-value=", "--filter-header=", "--read-committed",
     "--num-per-partition=", "--idle-timeout=", "--timeout=", "--pretty-print", "--no-pretty-print",
-    "--meta-only", "--translate=", "--exec=", "--full-scan",
+    "--meta-only", "--translate=", "--exec=", "--full-scan", "--no-full-scan", "--no-read-committed",
     # These must not change the result.
     "--raw", "--session-timeout=", "-b --balancer=", "--rack=", "--fetch-max-bytes=",
     "--fetch-max-partition-bytes=", "--fetch-max-wait=",
@@ -69,4 +69,6 @@ class CommandLine:
         return self.flags.get(flag, [default])[-1]
 
     def is_set(self, flag: str, default: bool = False) -> bool:
+        if f"--no-{flag[2:]}" in self.flags:
+            return False
         return self.get(flag, str(default).lower()) == "true"

@@ -7,7 +7,6 @@ from datetime import datetime
 from tests.rpk.topic.model.flags import CommandLine
 from tests.rpk.topic.model.logs import Log, Record, Unspecified
 
-FILTERS = ("--filter-key", "--filter-value", "--filter-header", "--grep")
 _TIME = r"\d+|[\d-]+T[\d:]{8}(?:Z|[+-]\d\d:\d\d)"
 
 
@@ -92,7 +91,7 @@ def passes_filters(line: CommandLine, record: Record) -> bool:
 def matches_glob(glob: str, data: bytes | None) -> bool:
     if data is None:
         return False
-    text = _characters(data)
+    text = data.decode(errors="surrogateescape")  # a byte that is not UTF-8 counts as one character
     ends = {0}  # the lengths of the prefixes of `text` that the tokens so far can match
     for token in re.findall(r"\[[^]]+\]|.", glob, re.S):
         if token == "*":
@@ -116,14 +115,9 @@ def _matches_grep(spec: str, record: Record) -> bool:
         candidates = _headers(record, name)
     else:
         candidates = [record.key if part == "k" else record.value]
-    is_found = any(re.search(pattern, _characters(data)) for data in candidates if data is not None)
+    is_found = any(re.search(pattern.encode(), data) for data in candidates if data is not None)
     return is_found != spec.startswith("!")
 
 
 def _headers(record: Record, name: str) -> list[bytes | None]:
     return [value for each, value in record.headers if each == name]
-
-
-def _characters(data: bytes) -> str:
-    """A byte that is not UTF-8 counts as one character."""
-    return data.decode(errors="surrogateescape")
