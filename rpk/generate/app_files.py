@@ -228,7 +228,10 @@ func consume(ctx context.Context) {
 		}
 		must(fetches.Err())
 		for record := range fetches.RecordsAll() {
-			must(handle(record))
+			if err := handle(record); err != nil {
+				client.Close() // commits the earlier records and leaves the group
+				log.Fatal(err)
+			}
 			client.MarkCommitRecords(record)
 		}
 	}

@@ -26,6 +26,9 @@ from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
+GO_ENVIRONMENT = dict(os.environ)
+"""Keeps Go's caches, which a test's own HOME would hide."""
+
 
 @pytest.fixture(scope="module")
 def secure(tmp_path_factory):
@@ -138,7 +141,9 @@ def built(language, project, request):
     if language == "go":
         for name in ("go.mod", "go.sum"):  # the module versions that are in the cache
             shutil.copy(request.getfixturevalue("go_module") / name, project / name)
-        subprocess.run(["go", "build", "-o", "app", "."], cwd=project, check=True, timeout=500)
+        subprocess.run(
+            ["go", "build", "-o", "app", "."], cwd=project, env=GO_ENVIRONMENT, check=True, timeout=500
+        )
         return ["./app"]
     return [sys.executable, "app.py"]
 
