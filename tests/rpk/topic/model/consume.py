@@ -108,6 +108,10 @@ class Read:
         queue = Queue(log, span.first, [], commit_min=0, commit_max=max(horizon, span.first))
         if place not in self._commits and selection.bounds(line)[0] == "end":
             queue.first = horizon
+        is_hidden = any(record.offset >= horizon for record in selection.visible(line, log))
+        may_stop_early = any(map(line.get, ("--num", "--num-per-partition", "--exec", "--translate")))
+        if is_hidden and may_stop_early and selection.bounds(line)[0].startswith("-"):
+            raise Unspecified("whether a tail waits for a transaction before it prints anything")
         behind = []
         for record in filter(span.covers, selection.visible(line, log)):
             is_wanted = span.is_in_time(record) and selection.passes_filters(line, record)
