@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import operator
 import re
+from contextlib import suppress
 from itertools import compress, count
 from typing import TYPE_CHECKING, Any, cast
 
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
 
 BATCH = 2000
 REQUEST_S = 3.0
+_BOOTSTRAP_S = 1.0
 _VERSION = cast(str, confluent_kafka.__version__)  # the package's type stub declares a tuple
 _HAS_SAFE_BATCHES = tuple(map(int, re.findall(r"\d+", _VERSION))) >= (2, 13, 2)
 """Before 2.13.2, librdkafka's batch read counts an end-of-partition event as a record (its issue 4844).
@@ -111,7 +113,7 @@ class RecordConsumer(Source):
         self._consumer.close()
 
     def _open(self) -> Any:  # noqa: ANN401 - librdkafka's Consumer
-        wait_ms = self.options.fetch_max_wait_ms
+        wait_ms, self._has_metadata = self.options.fetch_max_wait_ms, False
         waits = {"fetch.wait.max.ms": wait_ms, "socket.timeout.ms": wait_ms + SOCKET_TIMEOUT_MS}
         try:
             return confluent_kafka.Consumer(waits | self._config)
@@ -139,6 +141,12 @@ class RecordConsumer(Source):
 
     def _start(self, starts: Mapping[TopicPartition, Position]) -> None:
         self._stop(starts)  # librdkafka rejects a seek in a partition that it has stopped
+        if starts and not self._has_metadata:
+            # librdkafka closes its bootstrap connection at the first metadata. If that drops the leader lookup of
+            # an assignment, it repeats the lookup only after a second.
+            self._has_metadata = True
+            with suppress(KafkaException):  # the monitor reports an outage
+                self._consumer.list_topics(next(iter(starts))[0], timeout=_BOOTSTRAP_S)
         if starts:
             self._consumer.incremental_assign(library_starts(starts))
             self._assigned |= starts.keys()
