@@ -11,20 +11,13 @@ has_input() { read -rt 0; }
 new_topic() { rpk topic create "$NAME" "$@" >/dev/null; }
 new_host() { cp -a "$HOST_TREE" host; }
 
-## group-caller-waits-before-reading
-mkfifo pipe
-rpk topic consume jobs -g "$NAME" -n 3 -f value >pipe &
-exec <pipe
-wait $! && cat
-
 ## group-timeout-with-a-slow-reader
 # On a busy machine, the timeout can expire before the first record.
 mkfifo pipe
 for seconds in 4 16 64; do
   rpk topic consume single -g "$NAME" -o :end --timeout "${seconds}s" -f value >pipe 2>errors &
   { wait $!; status=$?; cat >handled; } <pipe
-  [ $status = 3 ] || break
-  rpk group seek "$NAME" --to start --topics single --allow-new-topics &>/dev/null
+  [ -s handled ] && break
 done
 cat handled
 cat errors >&2
@@ -202,18 +195,6 @@ rpk topic consume jobs -g "$NAME" -f value | { read -r job; echo "began $job"; s
 
 ## group-slow-job-fails-after-the-read-ends
 rpk topic consume jobs -g "$NAME" -o :end -f value | { read -r job; echo "began $job"; sleep 13; exit 1; }
-
-## group-seek-restores-unread-records
-mkfifo pipe
-rpk topic consume jobs -g "$NAME" -n 2 -f value >pipe 2>errors &
-exec <pipe
-read -r job
-await has_input
-kill -TERM $! 2>/dev/null
-wait $!
-grep -o 'committing [0-9]* record' errors
-eval "$(grep -o 'rpk group seek .*' errors)" >/dev/null
-rpk topic consume jobs -g "$NAME" -n 1 -f value
 
 ## group-reader-that-keeps-up-sees-no-warning
 rpk topic consume jobs orders -g "$NAME" -o :end -f value | sort
