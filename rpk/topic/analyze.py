@@ -160,15 +160,15 @@ def count(
         closing(BatchConsumer(run, options, control_records=True)) as source,
         Progress(run.out, "batches read") as progress,
     ):
-        bounds = resolve_bounds(cluster, partitions, offset_range, full_scan=full_scan)
+        bounds = resolve_bounds(cluster, partitions, offset_range)
         ranges = {key: range(each.floor, each.stop) for key, each in bounds.items()}
-        times, seen = time_range(offset_range, cluster), 0
+        times, seen = time_range(offset_range, cluster, full_scan=full_scan), 0
         for fetched in read_batches(source, ranges):
             deadline.check("reading the batches; try a shorter --time-range, or --full-scan=false")
             seen += len(fetched)
             progress.update(seen)
             for batch in fetched:
-                if times is None or _selects(times, batch, ranges):
+                if times is None or (batch.key in ranges and _selects(times, batch, ranges)):
                     batches, size = totals[batch.key]
                     totals[batch.key] = batches + 1, size + HEADER_BYTES + len(batch.body)
     return totals
@@ -181,7 +181,8 @@ def _selects(times: TimeRange, batch: Fetched, ranges: dict[TopicPartition, rang
     header, times_ms = batch.header, times.times_ms
     # With LogAppendTime, the broker sets only the maximum, which applies to every record.
     first_ms = header.max_timestamp if header.timestamp_type else header.first_timestamp
-    if times.ends_at(batch.key[0], first_ms, is_append_time=bool(header.timestamp_type)):
+    is_last = times.ends_at(batch.key[0], first_ms, is_append_time=bool(header.timestamp_type))
+    if is_last and not header.is_control_batch:  # a marker has the broker's time, not the producer's
         ranges.pop(batch.key, None)
     return max(first_ms, times_ms.start) <= min(header.max_timestamp, times_ms.stop - 1)
 

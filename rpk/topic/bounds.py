@@ -30,6 +30,8 @@ class PartitionBounds(NamedTuple):
     end: int | None
     epoch: int = NO_EPOCH
     listed_end: int = 0
+    since_ms: int | None = None
+    """The time of the first record, if the range starts at one."""
 
     @property
     def stop(self) -> int:
@@ -42,12 +44,12 @@ class PartitionBounds(NamedTuple):
         return self.stop <= max(self.start, self.floor)
 
 
-def time_range(offsets: OffsetRange, cluster: Cluster) -> TimeRange | None:
+def time_range(offsets: OffsetRange, cluster: Cluster, *, full_scan: bool) -> TimeRange | None:
     """Return the timestamps that a range selects if it ends at a time. Other records within its offsets are skipped."""
     if offsets.end is None or offsets.end.kind != "timestamp":
         return None
     first_ms = offsets.start.number if offsets.start.kind == "timestamp" else -OFFSET_MAX
-    return TimeRange(range(first_ms, offsets.end.number), cluster)
+    return TimeRange(range(first_ms, offsets.end.number), cluster, full_scan=full_scan)
 
 
 def resolve_bounds(
@@ -55,7 +57,6 @@ def resolve_bounds(
     keys: Sequence[TopicPartition],
     offsets: OffsetRange,
     *,
-    full_scan: bool,
     read_committed: bool = False,
     last_records: LastRecords | None = None,
 ) -> dict[TopicPartition, PartitionBounds]:
@@ -90,7 +91,7 @@ def resolve_bounds(
     if offsets.end is None:
         stops = None
     else:
-        stops = latest if offsets.end.kind == "timestamp" and full_scan else resolve(offsets.end)
+        stops = latest if offsets.end.kind == "timestamp" else resolve(offsets.end)
     # Offset 0 commonly stands for the oldest record.
     if offsets.start.kind == "offset" and (first := offsets.start.number) > 0:
         for key in (key for key in keys if first < earliest[key]):
@@ -106,6 +107,7 @@ def resolve_bounds(
             end=None if stops is None else min(stops[key], latest[key]),
             epoch=ends[key].epoch,
             listed_end=latest[key],
+            since_ms=offsets.start.number if offsets.start.kind == "timestamp" else None,
         )
         for key in keys
     }

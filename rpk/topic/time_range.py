@@ -17,15 +17,19 @@ if TYPE_CHECKING:
 class TimeRange:
     """The timestamps to select, and the test for the end of a partition's search."""
 
-    def __init__(self, times_ms: range, cluster: Cluster) -> None:
+    def __init__(self, times_ms: range, cluster: Cluster, *, full_scan: bool) -> None:
+        """full_scan: otherwise the first record past the range ends the search."""
+        self._full_scan = full_scan
         self.times_ms = times_ms
         self._cluster = cluster
         self._has_append_times: dict[str, bool] = {}
 
     def ends_at(self, topic: str, time_ms: int, *, is_append_time: bool) -> bool:
-        """Return whether no record after this one can be in the range."""
-        if time_ms < self.times_ms.stop or not is_append_time:
+        """Return whether the search of a partition ends at this record."""
+        if time_ms < self.times_ms.stop:
             return False
+        if not (self._full_scan and is_append_time):
+            return not self._full_scan
         if topic not in self._has_append_times:
             self._has_append_times[topic] = self._timestamp_type(topic) == "LogAppendTime"
         return self._has_append_times[topic]

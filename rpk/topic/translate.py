@@ -48,7 +48,9 @@ class Translator:
             cause = str(failure)
         else:
             if done.returncode == 0:
-                return TranslatedRecord(record, done.stdout.removesuffix(b"\n"))
+                # Many commands end their output with a newline.
+                added = b"" if value.endswith(b"\n") else b"\n"
+                return TranslatedRecord(record, done.stdout.removesuffix(added))
             cause = done.stderr.decode("utf-8", "replace").strip().split("\n")[0]
             cause = cause or f"it exited with status {done.returncode}"
         raise OperationFailed(

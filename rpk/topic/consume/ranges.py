@@ -54,14 +54,14 @@ def read_range(
         cluster,
         partitions,
         offsets,
-        full_scan=full_scan,
         read_committed=source.options.read_committed,
         last_records=last_records,
     )
     if offsets.end is None:
         available = [each.listed_end - each.start for each in bounds.values()]
         source.prepare_to_wait(lambda: selection.exceeds(available))
-    return Session(context, source, bounds, replace(selection, times=time_range(offsets, cluster)))
+    times = time_range(offsets, cluster, full_scan=full_scan)
+    return Session(context, source, bounds, replace(selection, times=times))
 
 
 def _last_records(

@@ -106,6 +106,8 @@ class Session:
         self.selection = selection
         self.bounds = {key: each for key, each in bounds.items() if not each.empty}
         self._unfinished = dict(self.bounds)
+        self._early = {key for key, each in self.bounds.items() if each.since_ms is not None}
+        """The partitions whose first record has not arrived: a time's offset may be that of a marker or an aborted record."""
         self._is_short_of_end = False
         self._has_end = any(each.end is not None for each in bounds.values())
         self._reached: dict[TopicPartition, int] = {}
@@ -295,6 +297,7 @@ class Session:
         if added:
             self._follow(added)
         is_current = report.is_thorough and 0 < idle_s <= report.started_s - self._idle_since_s
+        is_current = is_current and len(unmoved) == len(wanted)
         return is_current and not (report.problem or losses) and self._is_caught_up(report)
 
     def _on_exhausted(self, keys: Collection[TopicPartition]) -> None:
@@ -357,7 +360,8 @@ class Session:
     def _is_within(self, key: TopicPartition, position: Position) -> bool:
         """Whether all of a partition's records before this position are wanted."""
         bounds = self._unfinished.get(key)
-        return bool(bounds and bounds.floor <= bounds.start and position.offset <= bounds.stop)
+        is_started = bounds and bounds.floor <= bounds.start and key not in self._early
+        return bool(bounds and is_started and position.offset <= bounds.stop)
 
     def _cut(self, records: list[Record], ended: set[TopicPartition]) -> list[Record]:
         """Return the records within the range. Add the partitions whose time range is over to `ended`."""
@@ -365,8 +369,12 @@ class Session:
         for record in records:
             key = (record.topic(), record.partition())
             bounds = bounds_of.get(key)
-            if bounds is None or not bounds.floor <= record.offset() < bounds.stop:
+            if bounds is None or key in ended or not bounds.floor <= record.offset() < bounds.stop:
                 continue
+            if key in self._early:
+                if record.timestamp()[1] < (bounds.since_ms or 0) and record.offset() < bounds.listed_end:
+                    continue
+                self._early.remove(key)
             if times is not None:
                 kind, time_ms = record.timestamp()
                 if time_ms not in times.times_ms:

@@ -26,13 +26,12 @@ def offsets_at(partitions, timestamp_ms, **_):
     return dict.fromkeys(partitions, Position(offset))
 
 
-def resolve(text, *, full_scan=False):
+def resolve(text):
     cluster = SimpleNamespace(all_offsets=offsets_at)
     return resolve_bounds(
         cluster,
         [TOPIC],
         parse_offset_range(text, 0),
-        full_scan=full_scan,
         last_records=lambda _earliest, _latest, count: {TOPIC: LOG[-count:][0]},
     )[TOPIC]
 
@@ -42,7 +41,7 @@ def resolve(text, *, full_scan=False):
     [
         ("start", 10, 10, None), ("end", 100, 100, None), (":end", 10, 10, 100), ("+5", 15, 15, None), ("+500", 100, 100, None),
         ("-5", 95, 95, None), ("-500", 10, 10, None), ("50", 50, 50, None), ("300", 100, 300, None),
-        ("20:30", 20, 20, 30), ("@1000000000050", 50, 50, None), ("@1000000000050:1000000000060", 50, 50, 60),
+        ("20:30", 20, 20, 30), ("@1000000000050", 50, 50, None), ("@1000000000050:1000000000060", 50, 50, 100),
         ("@1000000000500:", 100, 100, None), ("@:1000000000500", 10, 10, 100), ("-5:end", 95, 95, 100),
         (":500", 10, 10, 100), ("0:500", 10, 10, 100), ("95:500", 95, 95, 100),
     ],
@@ -67,10 +66,6 @@ def test_a_deleted_start_offset_is_refused(text):
         resolve(text)
 
 
-def test_a_full_scan_extends_a_time_range_to_the_end():
-    assert resolve("@1000000000050:1000000000060", full_scan=True)[:3] == (50, 50, 100)
-
-
 @pytest.mark.parametrize(
     ("config", "time_ms", "is_append_time", "ends"),
     [("LogAppendTime", 10, True, True), ("LogAppendTime", 9, True, False), ("LogAppendTime", 10, False, False), ("CreateTime", 10, True, False), (None, 10, True, False)],
@@ -79,4 +74,7 @@ def test_only_timestamps_that_the_broker_sets_end_a_search(
     monkeypatch, config, time_ms, is_append_time, ends
 ):
     monkeypatch.setattr(TimeRange, "_timestamp_type", lambda *_: config)
-    assert TimeRange(range(10), None).ends_at("t", time_ms, is_append_time=is_append_time) == ends
+    assert (
+        TimeRange(range(10), None, full_scan=True).ends_at("t", time_ms, is_append_time=is_append_time)
+        == ends
+    )

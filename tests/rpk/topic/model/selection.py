@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from tests.rpk.topic.model.flags import CommandLine
-from tests.rpk.topic.model.logs import Log, Record, Unspecified
+from tests.rpk.topic.model.logs import Log, Record
 
 _TIME = r"\d+|[\d-]+T[\d:]{8}(?:Z|[+-]\d\d:\d\d)"
 
@@ -46,7 +46,8 @@ def span(line: CommandLine, log: Log) -> Span:
     if start.startswith("@"):
         return _time_span(line, log, _milliseconds(start[1:]), end)
     if start in ("start", "end"):
-        first = log.start if start == "start" else log.end
+        is_stable = end is None and line.is_set("--read-committed", default=True)
+        first = log.start if start == "start" else log.stable_end if is_stable else log.end
     elif start.startswith("+"):
         first = log.start + int(start)
     elif start.startswith("-"):
@@ -58,14 +59,7 @@ def span(line: CommandLine, log: Log) -> Span:
 
 def _time_span(line: CommandLine, log: Log, since: int, end: str | None) -> Span:
     def first_at(time: int) -> int:
-        records = visible(line, log)
-        ours, anyones = (
-            next((record.offset for record in each if record.timestamp >= time), log.end)
-            for each in (records, log.records)
-        )
-        if any(anyones <= record.offset < ours for record in records):
-            raise Unspecified("whether an uncommitted record can be the first at or after a time")
-        return ours
+        return next((record.offset for record in visible(line, log) if record.timestamp >= time), log.end)
 
     if end in (None, "end"):
         return Span(first_at(since), log.end)

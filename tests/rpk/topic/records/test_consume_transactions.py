@@ -15,7 +15,7 @@ READS = [
     "-o :end",
     "-o :end -f %v%a{control-bit}",
     "-o :end -g {}",
-    "--idle-timeout 200ms",
+    "--idle-timeout 1ms",
     "-o :end --tail 9",
 ]
 
@@ -87,6 +87,19 @@ def test_the_read_waits_for_a_transaction_that_ends(rpk, topic, outcome, expecte
             getattr(producer, f"{outcome}_transaction")(WAIT_SECONDS_MAX)
             assert reader.communicate(timeout=WAIT_SECONDS_MAX)[0] == expected
     assert reader.returncode == 0
+
+
+def test_markers_and_aborted_records_do_not_bound_a_time_range(rpk, new_topic):
+    topic, base = new_topic(), 10**12
+    for value, time_ms, outcome in (
+        (b"x", 9, "abort"),
+        (b"a", 1, "commit"),
+        (b"b", 5, "commit"),
+        (b"c", 2, "commit"),
+    ):
+        produce(rpk.brokers, topic, [{"value": value, "timestamp": base + time_ms}], transaction=outcome)
+    assert rpk("consume", topic, "-o", f"@{base + 5}:end", "-f", "%v")[0] == b"bc"
+    assert rpk("consume", topic, "-o", f"@{base}:{base + 5}", "-f", "%v", "--full-scan=false")[0] == b"a"
 
 
 @pytest.mark.parametrize("count", [1, 2, 1001, 1004, 5000])
