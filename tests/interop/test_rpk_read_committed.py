@@ -13,7 +13,7 @@ from tests.interop.topics import create_visible_topic
 pytestmark = [pytest.mark.interop, pytest.mark.timeout(240)]
 
 
-def consume(bootstrap, topic, *flags):
+def consume(bootstrap, topic, *flags, status=0):
     done = subprocess.run(
         [
             str(Path(sys.executable).with_name("rpk")),
@@ -33,8 +33,8 @@ def consume(bootstrap, topic, *flags):
         timeout=100,
         check=False,
     )
-    assert done.returncode == 0, done.stderr
-    return done.stdout.split()
+    assert done.returncode == status, done.stderr
+    return done.stderr if status else done.stdout.split()
 
 
 def test_read_committed_skips_aborted_records_and_stops_at_open_ones(bootstrap, topic):
@@ -57,3 +57,12 @@ def test_read_committed_skips_aborted_records_and_stops_at_open_ones(bootstrap, 
     # The last offset is that of the transaction's marker.
     assert consume(bootstrap, topic, "-o", "-1", "-n", "1") == ["open"]
     assert consume(bootstrap, topic, "--tail", "2", "-o", ":end") == ["kept", "open"]
+    producer.begin_transaction()
+    producer.produce(topic, "pending")
+    assert producer.flush(60) == 0
+    plain = Producer({"bootstrap.servers": bootstrap})
+    plain.produce(topic, "hidden")
+    assert plain.flush(60) == 0
+    assert f"behind the transaction of {topic} " in consume(bootstrap, topic, "--timeout", "10s", status=3)
+    producer.abort_transaction(60)
+    assert consume(bootstrap, topic) == ["kept", "open", "hidden"]

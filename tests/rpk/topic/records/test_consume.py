@@ -53,6 +53,21 @@ def test_the_search_passes_records_from_a_time_when_the_broker_set_the_timestamp
 
 
 @pytest.mark.smoke
+@pytest.mark.parametrize(("kind", "is_searched"), [("CreateTime", True), ("LogAppendTime", False)])
+def test_the_search_shows_its_progress_unless_the_broker_sets_the_timestamps(
+    invoke, rpk, new_topic, monkeypatch, kind, is_searched
+):
+    monkeypatch.setattr("rpk.topic.consume.output.IDLE_HINT_S", 0)
+    monkeypatch.setattr("rpk.out.progress.PLAIN_LINE_S", 0)
+    topic = new_topic()
+    rpk("alter-config", topic, "--set", f"message.timestamp.type={kind}")
+    rpk.produce(topic, b"x\n" * 10_000)
+    done = invoke("topic", "consume", topic, "-o", "@:1000000000000", "-X", f"brokers={rpk.brokers}")
+    assert (done.status, done.stdout) == (0, "")
+    assert ("0 of 10000 searched for the time range" in done.stderr) == is_searched
+
+
+@pytest.mark.smoke
 def test_the_last_record_does_not_wait_for_a_fetch_at_the_end(rpk, numbers):
     arguments = ("-o", "-1", "-n", "1", "-f", "%v", "--fetch-max-wait", "2m", "--timeout", "20s")
     assert rpk("consume", numbers, *arguments) == (b"9", "")

@@ -89,6 +89,15 @@ def test_the_read_waits_for_a_transaction_that_ends(rpk, topic, outcome, expecte
     assert reader.returncode == 0
 
 
+def test_a_drain_does_not_wait_for_the_open_records_of_another_member(rpk, topic):
+    with open_transaction(rpk, topic), rpk.start(*arguments(topic, "-g {}")) as owner:
+        try:
+            assert owner.stdout.read(1) == b"a"
+            assert rpk(*arguments(topic, "-g {} -o :end")) == (b"", "")
+        finally:
+            owner.kill()
+
+
 def test_markers_and_aborted_records_do_not_bound_a_time_range(rpk, new_topic):
     topic, base = new_topic(), 10**12
     for value, time_ms, outcome in (
