@@ -41,9 +41,11 @@ def _kind(text: str) -> str | None:
     return match.lastgroup if match else None
 
 
-def spells(names: list[str], cells: list[str]) -> bool:
-    """Return whether `cells` are the `names` in their order, apart from case, spaces and punctuation."""
-    return list(map(_letters, names)) == list(map(_letters, cells))
+def in_order_of(cells: list[str], names: list[str]) -> list[str] | None:
+    """Return the `names` in the order of `cells`, if those spell them apart from case, spaces and punctuation."""
+    spellings = {_letters(name): name for name in names}
+    found = [cell if cell in names else spellings.get(_letters(cell), cell) for cell in cells]
+    return found if sorted(found) == sorted(names) else None
 
 
 def has_same_names(names: list[str], cells: list[str]) -> bool:
@@ -52,9 +54,10 @@ def has_same_names(names: list[str], cells: list[str]) -> bool:
 
 
 def resembles(names: list[str], cells: list[str]) -> bool:
-    """Return whether most of several `names` are among `cells`, apart from case, spaces and punctuation."""
-    normalized = set(map(_letters, cells)) - {""}
-    return len(names) > 1 and 2 * len(normalized.intersection(map(_letters, names))) > len(names)
+    """Return whether `cells` hold more of the `names` than of values, such as numbers and dates. Years are neither."""
+    shared = set(map(_letters, names)).intersection(map(_letters, cells)) - {""}
+    others = (cell for cell in cells if _letters(cell) not in shared and not _YEAR.fullmatch(cell))
+    return len(shared) > sum(_kind(cell) is not None for cell in others)
 
 
 def _letters(text: str) -> str:

@@ -12,7 +12,7 @@ from contextlib import suppress
 
 from rpk.out.byte_order_mark import MARK, TextDecoder
 from rpk.out.errors import UsageError
-from rpk.out.records.csv_header import has_same_names, name_like_data, resembles, spells
+from rpk.out.records.csv_header import has_same_names, in_order_of, name_like_data, resembles
 from rpk.out.records.errors import InputError
 from rpk.out.records.incoming import InputRecord
 
@@ -281,17 +281,17 @@ class CsvReader:
         columns = self._columns
         if not columns:
             return cells
-        if is_lone:
-            return None  # it may as well be a value
-        unnamed = next(at for at, cell in enumerate(cells) if cell)
-        if spells(columns, cells[unnamed:]):
-            return [*cells[:unnamed], *columns]
-        if spells(columns[unnamed:], cells[unnamed:]):
-            return columns
+        if not is_lone:  # one cell may as well be a value
+            unnamed = next(at for at, cell in enumerate(cells) if cell)
+            if names := in_order_of(cells[unnamed:], columns):
+                return [*cells[:unnamed], *names]
+            if names := in_order_of(cells[unnamed:], columns[unnamed:]):
+                return [*columns[:unnamed], *names]
         if resembles(columns, cells):
             raise self._error(
-                "the row looks like a header, but its names or their order differ from --columns",
-                "omit --columns to follow the header, or remove this line to follow --columns",
+                "the row has a name from --columns, so it may be a header or data",
+                "if it is a header, omit --columns, or remove the row to use the names of --columns; "
+                "if it is data, put a header above it and omit --columns",
             )
         return None
 

@@ -301,15 +301,36 @@ def test_single_named_column_is_not_split(cell):
     assert read(f"{cell}\nc\n".encode(), columns=["note"]) == ([{"note": cell}, {"note": "c"}], None)
 
 
-@pytest.mark.parametrize("header", [b"total,id", b"Total, ID", b'\xef\xbb\xbf"TOTAL",id,', b"id,total,tax"])
-def test_a_header_that_contradicts_the_columns_is_refused(header):
-    rows, error = read(header + b"\n9.50,1\n", columns=["id", "total"])
-    assert (rows, "differ from --columns" in error) == ([], True)
+@pytest.mark.parametrize("header", [b"total,id", b"Total, ID", b'\xef\xbb\xbf"TOTAL",id,'])
+def test_a_header_with_the_names_of_the_columns_decides_their_order(header):
+    assert read(header + b"\n9.50,1\n", columns=["id", "total"]) == ([{"id": "1", "total": "9.50"}], None)
+
+
+def test_a_reordered_header_may_follow_an_index_or_differ_only_in_case():
+    assert read(b",b,a\n7,x,y\n", columns=["id", "a", "b"]) == ([{"id": "7", "a": "y", "b": "x"}], None)
+    assert read(b"A,a\n1,2\n", columns=["a", "A"]) == ([{"A": "1", "a": "2"}], None)
+
+
+@pytest.mark.parametrize(
+    ("first", "names"),
+    [("id,total", "id,amount"), ("total,ID", "id,amount"), ("id", "id"), ("id,x,y", "id,a,b"),
+     ("country,2024,2025", "country,old,new")],
+)  # fmt: skip
+def test_a_first_row_that_may_be_a_header_is_refused_and_each_step_of_the_hint_works(first, names):
+    columns = names.split(",")
+    second = ",".join("v" * len(columns))
+    rows, error = read(f"{first}\n{second}\n".encode(), columns=columns)
+    assert (rows, "may be a header" in error) == ([], True)
+    row = dict.fromkeys(columns, "v")
+    assert read(f"{first}\n{second}\n".encode()) == ([dict.fromkeys(first.split(","), "v")], None)
+    assert read(f"{second}\n".encode(), columns=columns) == ([row], None)
+    as_data = dict(zip(columns, first.split(","), strict=True))
+    assert read(f"{names}\n{first}\n{second}\n".encode()) == ([as_data, row], None)
 
 
 @pytest.mark.parametrize("start", [b"", b"\n", b"sep=;\n"])
 def test_removing_the_line_that_the_error_names_gives_the_order_of_the_columns(start):
-    lines = (start + b"payer;payee\nann;bob\n").splitlines(keepends=True)
+    lines = (start + b"payer;to\nann;bob\n").splitlines(keepends=True)
     _, error = read(b"".join(lines), columns=["payee", "payer"])
     del lines[int(error.split()[1]) - 1]
     assert read(b"".join(lines), columns=["payee", "payer"]) == ([{"payee": "ann", "payer": "bob"}], None)
