@@ -18,7 +18,7 @@ LOGICAL_TYPE = "logicalTypeName"
 DIGITS_MAX = 4_000
 """Maximum digits of a decimal as a number, regardless of its precision."""
 _NUMBER = re.compile(r" *[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d{1,9})? *", re.ASCII | re.IGNORECASE)
-_PADDED_FRACTION = re.compile(r"\s*[-+]?\d+[.,]\d+\s*", re.ASCII)
+_WHITE_SPACE = re.compile(r"[\t-\r\x85\xa0]")
 
 
 class _PlainDecimal(Decimal):
@@ -109,8 +109,14 @@ def number_in(text: str) -> Decimal | None:
 
 
 def is_readable(text: str) -> bool:
-    """Return whether a string is text that someone wrote, such as an amount with its unit, rather than bytes."""
-    return text.replace("\xa0", " ").isprintable() or bool(_PADDED_FRACTION.fullmatch(text))
+    """Return whether a string is text that someone wrote, such as an amount with its unit, rather than bytes.
+
+    White space is text too, unless it is alone or beside one character other than a digit, as in the bytes of 24.99.
+    """
+    if text.replace("\xa0", " ").isprintable():
+        return True
+    trimmed = _WHITE_SPACE.sub(" ", text).strip(" ")
+    return trimmed.isprintable() and (len(trimmed) > 1 or trimmed.isdecimal())
 
 
 def survives_as_float(number: Decimal) -> bool:

@@ -129,6 +129,12 @@ def test_alternative_json_forms_are_accepted(schema, text, data):
                 "1.5\r",
             )
         ],
+        *[
+            (schema, json.dumps(text), "write a number")
+            for schema in (PRICE, ["null", {**PRICE, "precision": 38}])
+            for text in ("5\t", "\n5", "-5\r\n", "5\x85", ".5\f", "1e2\n", "1\t000", "$5\n", "n/a\r")
+        ],
+        (PRICE, '"5\\t"', "its bytes, write 135.77"),
         (PRICE, '"$5"', "its bytes, write 92.69"),
         (PRICE, '"12.345"', "more decimal places"),
         (PRICE, "12.345", "more decimal places"),
@@ -198,6 +204,6 @@ def test_a_byte_string_in_a_decimal_is_its_bytes_a_spelled_number_or_refused():
         try:
             stored = Decimal(codec.decode(codec.encode(json.dumps(text).encode())).decode())
         except ValueError:
-            assert text.replace("\xa0", " ").isprintable()
+            assert text.replace("\xa0", " ").isprintable() or text.strip().isdecimal()
         else:
             assert stored == (Decimal(text) if text.isprintable() else Decimal(unscaled) / 100)
