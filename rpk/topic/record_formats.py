@@ -62,6 +62,7 @@ def reader_for(format: str, *, strict: bool, lines: bool = True) -> Reader:
     return TextReader(
         reader,
         converts_line_ends=is_lines and not any(each in layout for each in (r"\r", r"\x0d", "\r")),
+        splits_lines=is_lines and not layout.endswith((r"{json}\n", "{json}\n")),
         splits_json=reader.layout.columns == ("value",),
     )
 

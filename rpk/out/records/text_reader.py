@@ -14,6 +14,7 @@ _MARK_STARTS = (b"\xef", b"\xfe", b"\xff", b"\0")
 _MARK_BYTES_MAX = 4
 _CONTROL = re.compile(rb"[\0-\x08\n-\x1a\x1c-\x1f]")
 """A line break, or a byte that text lacks. Tabs and the escapes of colors are text."""
+_BARE_LF = re.compile(rb"(?<!\r)\n")
 _OPEN_JSON = rb'\s*(\[|(\[\s*)?\{(\s*"[^"\n]*"\s*:[^\n]*[,\[{])?)[ \t\r]*\n'
 """A first line that opens a JSON document without closing it."""
 _HEAD_BYTES = 4096
@@ -23,22 +24,29 @@ class TextReader:
     """A `Reader` that passes UTF-8 without a byte order mark to a layout's reader.
 
     The start of the input decides what changes: without a mark, and without a first line of text that ends with CRLF,
-    every byte is passed on, so binary lines are safe.
+    no byte does. Unmarked text that mixes LF and CRLF stops the load, because its CRs may belong to the values.
     """
 
-    def __init__(self, reader: Reader, *, converts_line_ends: bool, splits_json: bool) -> None:
-        """converts_line_ends: the layout expects LF. splits_json: it would cut a JSON document into lines."""
+    def __init__(
+        self, reader: Reader, *, converts_line_ends: bool, splits_lines: bool, splits_json: bool
+    ) -> None:
+        """converts_line_ends: the layout expects LF. splits_lines: only a line's end delimits its last field.
+        splits_json: it would cut a JSON document into lines.
+        """
         self.fields = reader.fields
         self.error: InputError | None = None
-        self._reader = reader
+        self._reader, self._splits_lines = reader, splits_lines
         self._start: bytes | None = b""
         """The first bytes, until they show whether there is a mark."""
         self._decoder: codecs.IncrementalDecoder | None = None
         self._is_line_start = True
-        self._line_end: bytes | None = None if converts_line_ends else b"\n"
+        self._line_end: bytes | None = None if converts_line_ends else b""
         """The first control byte of the input or CRLF, once it has been seen."""
         self._held_cr = b""
-        self._has_lf = False
+        self._lf_count = 0
+        self._has_lf_byte = False
+        """Whether the input has the byte 0x0A, which in UTF-16 and UTF-32 may be part of any character."""
+        self._is_past_bare_lf = False
         self._first_line = b"" if splits_json else None
 
     def feed(self, data: bytes) -> list[InputRecord]:
@@ -53,7 +61,11 @@ class TextReader:
         if self.error is not None:
             return []
         try:
-            data = self._with_lf(self._decoded(data, at_end=at_end), at_end=at_end)
+            self._has_lf_byte = self._has_lf_byte or b"\n" in data
+            data, is_mixed = self._with_lf(self._decoded(data, at_end=at_end), at_end=at_end)
+            self._lf_count += data.count(b"\n")
+            if at_end and not self._lf_count:
+                self._check_only_line()
             self._check_first_line(data)
         except UnicodeDecodeError as error:
             self.error = InputError(
@@ -65,9 +77,15 @@ class TextReader:
             self.error = error
             return []
         records = self._reader.feed(data) if data else []
-        if at_end:
+        if at_end and not is_mixed:
             records += self._reader.finish()
         self.error = self._reader.error
+        if is_mixed and self.error is None:
+            self.error = InputError(
+                "the lines end with both LF and CRLF, so a carriage return may be part of a value",
+                line=self._lf_count + 1,
+                hint=rf"to drop the carriage returns, pipe the input through sed 's/\r$//'; {_BYTES_HINT}",
+            )
         return records
 
     def _decoded(self, data: bytes, *, at_end: bool) -> bytes:
@@ -93,24 +111,47 @@ class TextReader:
         # Concatenated files have a mark each.
         return unmarked.replace(f"\n{MARK}", "\n").encode("utf-8", "surrogateescape")
 
-    def _with_lf(self, data: bytes, *, at_end: bool) -> bytes:
-        if self._line_end in (None, b"\r\n"):
-            data = self._held_cr + data
-            self._held_cr = b"\r" if data.endswith(b"\r") and not at_end else b""
-            data = data.removesuffix(self._held_cr)
-            if self._line_end is None and (found := _CONTROL.search(data)):
-                self._line_end = b"\r\n" if data.startswith(b"\r\n", found.start()) else found[0]
-            if self._line_end == b"\r\n":
-                return data.replace(b"\r\n", b"\n")
-            if self._line_end is not None:
-                data += self._held_cr
-        self._has_lf = self._has_lf or b"\n" in data
-        if at_end and self._line_end == b"\r" and not self._has_lf:
+    def _with_lf(self, data: bytes, *, at_end: bool) -> tuple[bytes, bool]:
+        """Return the data with LF for CRLF, and whether it is cut short because the line ends are mixed."""
+        data = self._held_cr + data
+        self._held_cr = b"\r" if data.endswith(b"\r") and not at_end and self._line_end != b"" else b""
+        data = data.removesuffix(self._held_cr)
+        if self._line_end is None and (found := _CONTROL.search(data)):
+            self._line_end = b"\r\n" if data.startswith(b"\r\n", found.start()) else found[0]
+        if self._line_end not in (b"\n", b"\r\n"):
+            return data, False
+        end = len(data) if self._decoder or not self._splits_lines else self._unmixed_size(data)
+        text = data[:end].replace(b"\r\n", b"\n")
+        if at_end and self._line_end == b"\r\n":
+            text = text.removesuffix(b"\r")  # the shell's $(…) drops only the LF
+        return text, end < len(data)
+
+    def _unmixed_size(self, data: bytes) -> int:
+        """Return how many bytes agree with the first line's end.
+
+        The last line of CRLF text may end with LF, which tools like grep add if it has no end.
+        """
+        if self._line_end == b"\n":
+            return len(data.partition(b"\r\n")[0])
+        start = 0
+        if not self._is_past_bare_lf:
+            if data.count(b"\n") == data.count(b"\r\n") or not (found := _BARE_LF.search(data)):
+                return len(data)
+            self._is_past_bare_lf, start = True, found.end()
+        return len(data) - len(data[start:].lstrip(b"\n"))
+
+    def _check_only_line(self) -> None:
+        """Refuse text without a line feed that is several lines in another reading."""
+        if self._has_lf_byte and self._splits_lines:
+            raise InputError(
+                "the input may be one line of UTF-16 or UTF-32 text, or binary lines that begin like a byte order mark",
+                hint=f"convert text to UTF-8 with iconv; {_BYTES_HINT}",
+            )
+        if self._line_end == b"\r":
             raise InputError(
                 "the input has carriage returns but no line feed, so all its lines would become one record",
                 hint=r"end the layout with \r, as in -f '%v\r'; for a single record, use -f %v",
             )
-        return data
 
     def _check_first_line(self, data: bytes) -> None:
         if self._first_line is None:

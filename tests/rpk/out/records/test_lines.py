@@ -17,7 +17,7 @@ def read(layout, data, step, field="key", **options):
 @pytest.mark.parametrize("step", [1, 3, 100])
 @pytest.mark.parametrize("layout", [r"%k::%v\n", r"%k:%v\n", r"%k:%v\r\n"])
 def test_blank_lines_are_skipped_and_a_missing_delimiter_is_an_error(layout, step):
-    assert read(layout, b"\na::1\r\n\r\nb::2\r\n\n", step) == ([b"a", b"b"], None)
+    assert read(layout, b"\r\na::1\r\n\r\nb::2\r\n\n", step) == ([b"a", b"b"], None)
     keys, error = read(layout, b"a::1\r\nbare\r\nb::2\r\n", step)
     assert (keys, error.record) == ([b"a"], 2)
     assert "the line 'bare" in error.message
@@ -54,7 +54,14 @@ def test_marked_text_files_give_their_lines(encoding, ending, seed):
 @pytest.mark.parametrize(
     ("layout", "data", "values"),
     [
-        ("value", b"a\r\n\r\nb\rc\r\nd\ne", [b"a", b"", b"b\rc", b"d", b"e"]),
+        ("value", b"a\r\n\r\nb\rc\r\nd", [b"a", b"", b"b\rc", b"d"]),
+        ("value", b"a\r\nb\n", [b"a", b"b"]),  # grep ends an unterminated last line with LF
+        ("value", b"a\r\nb\r", [b"a", b"b"]),  # "$(cat FILE)" drops the last LF
+        ("value", b"\xef\xbb\xbfa\nb\r\nc\nd", [b"a", b"b", b"c", b"d"]),
+        ("value", "上".encode("utf-16") + b"\n\0", ["上".encode()]),
+        ("value", "a".encode("utf-16"), [b"a"]),
+        ("%v{json}", '"上"'.encode("utf-16"), ['"上"'.encode()]),
+        (r"%v{json}\n", b"1\n2\r\n3\n4\n", [b"1", b"2", b"3", b"4"]),
         ("value", b"\xef\xbb\xbfcaf\xe9\r\n", [b"caf\xe9"]),
         (r"%k\t%v\n", b"k\ta\r\n", [b"a"]),
         (r"%d %v{hex}\n", b"\xef\xbb\xbf1 61\r\n", [b"a"]),
@@ -71,7 +78,7 @@ def test_windows_line_ends_and_marks_are_not_data(layout, data, values, step):
     ("layout", "data", "values"),
     [
         ("value", b"\0\1\r\n\xff\xfe\r\n", [b"\0\1\r", b"\xff\xfe\r"]),
-        ("value", b"a\n\xef\xbb\xbfb\r\n", [b"a", b"\xef\xbb\xbfb\r"]),
+        ("value", b"a\n\xef\xbb\xbfb\rc\n", [b"a", b"\xef\xbb\xbfb\rc"]),
         ("value", b"MSH\rPID\r\n", [b"MSH\rPID\r"]),
         ("value", b"\xff", [b"\xff"]),
         (r"%v\x0a", b"\xff\xfe{\r\n", [b"\xff\xfe{\r"]),
@@ -83,6 +90,15 @@ def test_windows_line_ends_and_marks_are_not_data(layout, data, values, step):
 )
 def test_binary_input_keeps_its_bytes(layout, data, values, step):
     assert read(layout, data, step, "value") == (values, None)
+
+
+@pytest.mark.parametrize("step", [1, 2, 3, 100])
+@pytest.mark.parametrize("data", [b"a\nb\nc\r\nd\r\n", b"a\r\nb\nc\r\n", b"a\r\nb\nc\n"])
+def test_mixed_line_ends_stop_the_load_until_the_layout_keeps_every_byte(data, step):
+    values, error = read("value", data, step, "value")
+    assert values == [b"a", b"b"]
+    assert error.message.startswith("line 3 of the input: the lines end with both LF and CRLF")
+    assert read(r"%v\x0a", data, step, "value") == (data.split(b"\n")[:-1], None)
 
 
 def test_redpandas_reading_keeps_every_byte():
@@ -98,6 +114,9 @@ def test_redpandas_reading_keeps_every_byte():
         (b'[{"a": 1,\n  "b": 2}]\n', "jq -c"),
         (b"a\rb\r", r"-f '%v\r'"),
         (b"\xff\xfe\0\xd8a\0\n\0", r"\x0a"),
+        (b"\xff\xfeab\n\x01\x02\n", r"\x0a"),
+        (b"\xfe\xffab\ncde", r"\x0a"),
+        (b"\xff\xfe\0\0\n\1\0\0", r"\x0a"),
     ],
 )
 def test_input_that_is_not_lines_is_refused_before_its_first_record(data, hint, step):
