@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any
 
 from typer import Argument, Option
@@ -14,7 +15,7 @@ from rpk.out.errors import OperationFailed, RpkError, TransientError, UsageError
 from rpk.out.tables import Column, Table, Text
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Collection, Mapping, Sequence
 
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.model import Topic
@@ -51,8 +52,8 @@ OUTPUT = {
     "partitions": "list of {partition, records, copied, checksum, destination_records, destination_checksum, verified, blocked_offsets (blocked by an open transaction), newer_offsets (written during the copy)}",
 }
 REQUEST_S = 60.0
-OPEN_TRANSACTION_S = 10.0
 _POLL_S = 0.2
+_NOTICE_S = 5.0
 _COLUMNS = (
     Column("PARTITION", "partition"),
     Column("RECORDS", "records"),
@@ -107,8 +108,8 @@ def command(
     to which -X and RPK_* do not apply. Schema IDs in records must refer to the same schemas in both clusters,
     so the copy fails if it cannot ask both registries.
 
-    --timeout limits each request (default 1m) and the wait for open transactions in the source (default 10s). If a
-    transaction stays open, the records before it are copied and the exit status is 3.
+    --timeout limits each request (default 1m) and the wait for committed records behind an open transaction (default
+    2m). If that transaction stays open, the records before it are copied and the exit status is 3.
 
     With --keep-offsets, the destination accepts no other writes until rpk topic cutover, which verifies the copy and its schemas.
     """
@@ -176,7 +177,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
             )
         schemas = None if same_cluster or skip_schema_check else SchemaCheck(run, target)
         with Interrupt() as interrupt, infrequent_gc():
-            before = _snapshot(run, client, topic, destination, interrupt)
+            before, blockers = _snapshot(run, client, topic, destination, interrupt)
             session = CopySession(
                 run,
                 client,
@@ -192,8 +193,9 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
                 session.check_size()
                 session.copy("checking" if dry_run else "copying")
                 checksums = None if dry_run else session.read_back()
-                rows = _rows(session, checksums, before, _extents_now(run, client, topic, destination))
-                error = _failure(rows, source, destination)
+                after = _extents_now(run, client, topic, destination)
+                rows = _rows(session, checksums, before, after, blockers)
+                error = _failure(rows, source, destination, blockers)
                 if error is None:
                     destination.release()
                     error = staleness(run, replica_names([topic]))
@@ -229,19 +231,52 @@ def _is_same_cluster(client: KafkaClient, other: KafkaClient, topic: Topic) -> b
 
 def _snapshot(
     run: Run, client: KafkaClient, topic: Topic, destination: Destination, interrupt: Interrupt
-) -> dict[int, Extent]:
-    """Return the offset ranges to copy, after waiting for currently open transactions, which block later records."""
-    first = latest = _extents_now(run, client, topic, destination)
-    give_up_s = time.monotonic() + run.timeout_s(OPEN_TRANSACTION_S)
-    while any(each.stable < each.end for each in latest.values()) and time.monotonic() < give_up_s:
+) -> tuple[dict[int, Extent], dict[int, str]]:
+    """Return the offset ranges to copy, and by partition the open transactions that still hide committed records.
+
+    Waits for such transactions, but not for those that only open and aborted records follow.
+    """
+    from rpk.topic.consume import monitor, transactions
+
+    def hidden(partitions: Collection[int]) -> dict[int, str]:
+        ranges = {
+            (topic.name, index): range(extents[index].stable, extents[index].end)
+            for index in partitions
+            if extents[index].stable < extents[index].end
+        }
+        if not ranges:
+            return {}
+        committing = transactions.committing_producers(client)
+        ends = {(topic.name, index): each.end for index, each in now().items()}
+        keys = transactions.with_committed_records(run, ranges, ends, committing)
+        client.renew(run.timeout_s(REQUEST_S))
+        return {key[1]: transactions.describe_blocker(client, key, ranges[key].start) for key in keys}
+
+    now = partial(_extents_now, run, client, topic, destination)
+    extents = now()
+    blockers = hidden(extents)
+    started_s, limit_s = time.monotonic(), run.timeout_s(monitor.TRANSACTION_S)
+    is_announced = False
+    while blockers and (waited_s := time.monotonic() - started_s) < limit_s:
+        if waited_s >= _NOTICE_S and not is_announced:
+            is_announced = True
+            run.out.notice(
+                f"waiting up to {limit_s:g}s for {min(blockers.values())}; committed records follow it"
+            )
         with run.waiting(f"open transactions in {topic.name}"):
             time.sleep(_POLL_S)
         interrupt.end()
-        latest = {
-            partition: now._replace(stable=min(now.stable, first[partition].end), end=first[partition].end)
-            for partition, now in _extents_now(run, client, topic, destination).items()
-        }
-    return latest
+        moved = [
+            (index, each)
+            for index, each in now().items()
+            if index in blockers and each.stable != extents[index].stable
+        ]
+        for index, each in moved:
+            end = extents[index].end
+            extents[index] = each._replace(stable=min(each.stable, end), end=end)
+            del blockers[index]
+        blockers |= hidden([index for index, _ in moved])
+    return extents, blockers
 
 
 def _extents_now(run: Run, client: KafkaClient, topic: Topic, destination: Destination) -> dict[int, Extent]:
@@ -263,6 +298,7 @@ def _rows(
     checksums: Mapping[int, Checksum] | None,
     before: Mapping[int, Extent],
     after: Mapping[int, Extent],
+    blocked: Collection[int],
 ) -> list[Row]:
     return [
         {
@@ -275,7 +311,9 @@ def _rows(
             "verified": checksums is not None
             and (checksums[partition].records, checksums[partition].text)
             == (expected.records, expected.text),
-            "blocked_offsets": before[partition].end - before[partition].stable,
+            "blocked_offsets": before[partition].end - before[partition].stable
+            if partition in blocked
+            else 0,
             "newer_offsets": max(0, after[partition].end - before[partition].end),
         }
         for partition, expected in session.expected.items()
@@ -290,7 +328,9 @@ def _status(row: Row) -> str:
     return "VERIFIED" if row["verified"] else "CHECKED"
 
 
-def _failure(rows: Sequence[Row], source: str, destination: Destination) -> RpkError | None:
+def _failure(
+    rows: Sequence[Row], source: str, destination: Destination, blockers: Mapping[int, str]
+) -> RpkError | None:
     for row in rows:
         if _status(row) == "DIFFERENT":
             counts = f"the destination has {row['destination_records']} records, but the source has {row['records']}"
@@ -301,14 +341,14 @@ def _failure(rows: Sequence[Row], source: str, destination: Destination) -> RpkE
                 f"copy or runs on an older broker changed the destination; {destination.start_over}",
                 name="VERIFICATION_FAILED",
             )
-    for row in rows:
-        if row["blocked_offsets"]:
-            return TransientError(
-                f"the copy of {source} is incomplete",
-                cause=f"an open transaction blocks the last {row['blocked_offsets']} offsets of partition {row['partition']}",
-                hint="run the command again after the transaction ends; rpk cluster txn list shows open transactions",
-                name="OPEN_TRANSACTION",
-            )
+    if blockers:
+        return TransientError(
+            f"the copy of {source} is incomplete",
+            cause=f"committed records cannot be read behind {min(blockers.values())}",
+            hint="run the command again after the transaction ends, or wait longer with --timeout; "
+            "rpk cluster txn list shows open transactions",
+            name="OPEN_TRANSACTION",
+        )
     return None
 
 

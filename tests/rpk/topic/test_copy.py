@@ -6,7 +6,9 @@ import re
 import shutil
 import signal
 import subprocess
+import time
 from pathlib import Path
+from types import SimpleNamespace
 from uuid import UUID
 
 import pytest
@@ -17,6 +19,7 @@ from rpk.client.kafka.topics import CreatedTopic, Topics
 from rpk.client.records.batch_producer import BatchProducer
 from rpk.out.errors import OperationFailed
 from rpk.topic import copy, copy_reader, copy_schemas, copy_session
+from rpk.topic.consume import monitor
 from rpk.topic.copy_configs import HOLD
 from rpk.topic.copy_destination import Destination
 from tests.support.brokers.broker import BrokerProcess
@@ -284,21 +287,48 @@ def test_records_that_the_destination_changes_fail_the_verification(rpk, here, a
     assert "the checksums differ" in rpk(f"topic copy {source} {name}", status=1).stderr
 
 
-def test_an_open_transaction_leaves_the_copy_incomplete(rpk, here, monkeypatch):
-    source, name = rpk.topic(records=2), new_name()
-    producer = Producer({"bootstrap.servers": here.bootstrap, "transactional.id": source})
+def open_transaction(broker, topic, value, name):
+    producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": name})
     producer.init_transactions(60)
     producer.begin_transaction()
-    producer.produce(source, "2")
+    producer.produce(topic, value)
     assert producer.flush(60) == 0
+    return producer
+
+
+def test_a_transaction_that_hides_committed_records_is_awaited_and_named(rpk, here, monkeypatch):
+    source, name = rpk.topic(records=2), new_name()
+    producer = open_transaction(here, source, "2", f"job-{source}")
     rpk.produce(source, "3\n")
-    monkeypatch.setattr(copy, "OPEN_TRANSACTION_S", 0)
+    monkeypatch.setattr(monitor, "TRANSACTION_S", 0.1)
     report = rpk.json(f"topic copy {source} {name}", status=3)
     assert (report["ok"], report["copied"], report["partitions"][0]["blocked_offsets"]) == (False, 2, 2)
-    monkeypatch.setattr(copy, "OPEN_TRANSACTION_S", 60)
+    assert f"transaction of job-{source}" in rpk(f"topic copy {source} {name}", status=3).stderr
+
+    later = open_transaction(here, source, "4", f"later-{source}")
+    commits = [producer]
+
+    def sleep(_seconds):
+        if commits:
+            commits.pop().commit_transaction(60)
+
+    monkeypatch.setattr(monitor, "TRANSACTION_S", 60)
+    monkeypatch.setattr(copy, "time", SimpleNamespace(monotonic=time.monotonic, sleep=sleep))
+    rpk(f"topic copy {source} {name}")
+    later.abort_transaction(60)
+    assert values(here, name) == [0, 1, 2, 3]
+
+
+def test_open_and_aborted_records_alone_leave_the_copy_complete(rpk, here):
+    source, name = rpk.topic(records=2), new_name()
+    producer = open_transaction(here, source, "2", f"open-{source}")
+    open_transaction(here, source, "9", f"aborted-{source}").abort_transaction(60)
+    for flag in ("--dry-run", ""):
+        report = rpk.json(f"topic copy {source} {name} {flag}")
+        assert (report["ok"], report["copied"], report["partitions"][0]["blocked_offsets"]) == (True, 2, 0)
     producer.commit_transaction(60)
     rpk(f"topic copy {source} {name}")
-    assert values(here, name) == [0, 1, 2, 3]
+    assert values(here, name) == [0, 1, 2]
 
 
 def test_schema_ids_must_mean_the_same_in_the_other_cluster(rpk, here, there):
