@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import partial
+from pathlib import Path
 from typing import Annotated, Any
 
 from typer import Argument, Option
@@ -18,7 +19,8 @@ from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.records.view import headers_of
 from rpk.topic.offsets import END, OffsetRange, parse_offset_range
 from rpk.topic.query_result import print_result
-from rpk.topic.query_tables import NEEDS_EXTENSION, TopicTables, quoted
+from rpk.topic.query_tables import NEEDS_EXTENSION, TopicTables
+from rpk.topic.query_text import quoted
 from rpk.topic.read_replicas import replica_names, staleness
 
 Decode = Callable[[Any], bytes | None]
@@ -97,7 +99,7 @@ def command(
             loaded.append(topic)
             _load(run, database, topic, offset_range, decode, full_scan=full_scan)
 
-        tables = TopicTables(run, database, find=lambda name: _topic(run, name), load=load)
+        tables = TopicTables(run, database, Path(directory), find=lambda name: _topic(run, name), load=load)
         try:
             tables.execute(sql)
             print_result(run, database)

@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import stat
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +20,7 @@ from rpk.client.kafka.model import Topic
 from rpk.config.run import Run
 from rpk.out.errors import NotFound, RpkError, UsageError
 from rpk.topic.query_bytes import FIELD_OPERATOR, refuse_escaped_bytes
+from rpk.topic.query_text import Statement, quoted
 
 _NAME = r"[A-Za-z0-9._-]{1,249}"
 _TOKEN = re.compile(rf"""(["'])({_NAME})\1|(\w+)""".encode())
@@ -33,29 +36,29 @@ _MISSING = re.compile(
 )
 
 
-def quoted(name: str) -> str:
-    """Quote a name as a SQL identifier."""
-    return '"' + name.replace('"', '""') + '"'
-
-
 class TopicTables:
-    """The topics of one SQL text. `find` raises an RpkError for a topic that cannot be read; `load` creates its table."""
+    """The topics of one SQL text. `find` raises an RpkError for a topic that cannot be read; `load` creates its table.
+
+    `directory` holds what the statements read from pipes.
+    """
 
     def __init__(
         self,
         run: Run,
         database: Any,  # noqa: ANN401 - DuckDB's connection
+        directory: Path,
         find: Callable[[str], Topic],
         load: Callable[[Topic], None],
     ) -> None:
         self._run = run
         self._database = database
+        self._directory = directory
         self._find = find
         self._load = load
         self._candidate_names: set[str] = set()
         self._placeholders: set[str] = set()
         self._tried: dict[str, RpkError | None] = {}
-        self._loaded: list[str] = []
+        self._pipes: dict[str, Path] = {}
 
     def execute(self, sql: str) -> None:
         """Run the statements; the connection then holds the last result. Raises duckdb.Error and RpkError."""
@@ -71,17 +74,37 @@ class TopicTables:
         self._prevent_downloads(sql)
         self._database.execute(FIELD_OPERATOR)
         for statement in statements:
+            with self._run.waiting("the input"):
+                stored = self._without_pipes(statement.query)
             while True:
                 try:
                     with self._run.waiting("the result"):
-                        if not _reads_pipe(statement.query):  # planning it twice would lose input
-                            refuse_escaped_bytes(self._database, statement.query, self._loaded)
-                        self._database.execute(statement)
+                        refuse_escaped_bytes(self._database, stored or statement.query)
+                        self._database.execute(stored or statement)
                     break
                 except duckdb.Error as error:
                     missing = _MISSING.match(str(error))
                     if missing is None or not self._provide(missing[missing.lastindex or 0]):
                         raise
+
+    def _without_pipes(self, sql: str) -> str | None:
+        """Store the pipes that a statement reads, such as /dev/stdin, and return it with their files; None if it has none.
+
+        A statement is bound several times, and each time would take input from a pipe.
+        """
+        statement = Statement(sql)
+        files = []
+        for at in chain.from_iterable(statement.tables()):
+            name = statement.tokens[at].string
+            if name is None or not _is_pipe(name):
+                continue
+            if name not in self._pipes:
+                path = self._pipes[name] = self._directory / str(len(self._pipes)) / Path(name).name
+                path.parent.mkdir()
+                with Path(name).open("rb") as pipe, path.open("wb") as file:
+                    shutil.copyfileobj(pipe, file)
+            files.append((range(at, at + 1), "'" + str(self._pipes[name]).replace("'", "''") + "'"))
+        return statement.text(replacements=files) if files else None
 
     def _add_placeholders(self) -> None:
         """Shadow the names that DuckDB would resolve itself, such as events.json (a file) or pg_class, so
@@ -139,7 +162,6 @@ class TopicTables:
             return True
         self._refuse_other_case(name)
         self._load(topic)
-        self._loaded.append(quoted(topic.name))
         return True
 
     def _refuse_other_case(self, name: str) -> None:
@@ -173,17 +195,11 @@ def _possible_names(sql: str) -> set[str]:
     return names
 
 
-def _reads_pipe(sql: str) -> bool:
-    """Return whether a string in the statement names a pipe, such as /dev/stdin, other than stdout."""
-    import duckdb
-
-    text = sql.encode()
-    for position, kind in duckdb.tokenize(sql):
-        if kind == duckdb.token_type.string_const:
-            with suppress(OSError, ValueError):
-                named = os.stat(text[position + 1 :].partition(b"'")[0])
-                if stat.S_ISFIFO(named.st_mode) and not os.path.samestat(named, os.fstat(1)):
-                    return True
+def _is_pipe(name: str) -> bool:
+    """Return whether the name is that of a pipe other than stdout."""
+    with suppress(OSError, ValueError):
+        named = os.stat(name)
+        return stat.S_ISFIFO(named.st_mode) and not os.path.samestat(named, os.fstat(1))
     return False
 
 

@@ -210,8 +210,10 @@ def test_infinity_and_nan_are_json_strings(invoke, loaded):
 def select(invoke, loaded, monkeypatch):
     """Run a statement on the topic `a`, whose one record has the key `user-1`, a header, and a JSON value."""
 
-    def run(sql, *flags, key=b"user-1", value='{"city": "Zürich", "at": {"n": 1}}'):
-        row = Row(0, 0, 0, key, value.encode(), [("trace", b"\xff")])
+    def run(
+        sql, *flags, key=b"user-1", value='{"city": "Zürich", "at": {"n": 1}}', headers=(("trace", b"\xff"),)
+    ):
+        row = Row(0, 0, 0, key, value.encode(), headers)
         monkeypatch.setattr(query, "_records", lambda *_, **_options: [(0, [row])])
         return invoke("topic", "query", sql, *(flags or ("--format", "json")))
 
@@ -270,18 +272,112 @@ def test_escaped_bytes_are_not_used_as_text(select, tmp_path, sql):
     assert not list(tmp_path.glob("out.*"))
 
 
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "copy a to 'out.json'",
+        "copy (select * from a) to 'out.json'",
+        "copy (select decode(value)::json as j, value from a) to 'out.json'",
+        "select to_json(a) from a",
+        "select json_group_array(a) from a",
+        "select a::json from a",
+        "select a::varchar from a",
+        "select {'k': redpanda.key, 'v': value}::struct(k blob, v varchar) from a",
+    ],
+)
+def test_a_whole_row_is_refused_for_its_value_alone(select, tmp_path, sql):
+    result = select(sql, headers=())
+    assert (result.status, "uses bytes as" in result.stderr) == (2, True)
+    assert not list(tmp_path.glob("out.*"))
+    assert select(sql, value="1", headers=()).status == 0
+
+
+def test_computed_bytes_are_not_judged_by_the_topic(select):
+    assert select("select from_base64(decode(value))::varchar from a", value="Ig==", headers=()).status == 2
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "select {text} from a, 'only.csv'",
+        "select {text} from 'only.csv' as d, a -- é",
+        "select {text} from a join \"only.csv\" names on names.value = 'file';",
+        "copy (select 1 as n) to 'dim.parquet'; select {text} from a join 'dim.parquet' on dim.n = 1",
+        "select {text} from a, d: read_csv(['only.csv'], header = true) where filename = 'only.csv'",
+        "select {text} from (a cross join read_text('only.csv') with ordinality) where ordinality = 1",
+        "with d as (from /* , */ 'only.csv') select {text} from a where exists (from d)",
+        "copy (select {text} as t from a, 'only.csv') to 'o.csv' (header); from read_csv('o.csv', header = true)",
+        "create view d as from 'only.csv'; select {text} from a, d where d.value = 'file'",
+        "create view j as select {text} as t from a, 'only.csv'; select j.t from j",
+        "copy a to 'a.parquet'; select {text} from 'a.parquet' a",
+        "create table t (v varchar); copy t from 'only.csv'; select {text} from a, t limit 1",
+        "pivot (select {text} as t, 'x' as m from a) on m in (select 'x') using max(t)",
+        "describe a; begin; select {text} from a, 'only.csv' d",
+        "prepare p as select {text} from a where $1 = 1; execute p(1)",
+        "prepare p as select coalesce(?, {text}) from a, 'only.csv'; execute p(null)",
+        "select \"0_t\" from (pivot (select {text} as t, 0 as n from a, 'only.csv') on n using max(t) as t)",
+        "select x_y from (pivot (select {text} as t, 'x' as m, 'y' as n from a) on m, n in ('y') using max(t))",
+        "with p as (pivot (select {text} as t, 'x' as m from a) on m using max(t)), q as (select x, 'y' as n from p) "
+        "select y from (pivot q join (select 1 as one) on one = 1 on n using max(x) group by one)",
+    ],
+)
+def test_statements_with_files_pivots_and_parameters_are_checked(select, sql):
+    result = select(sql.format(text="a.value::varchar"))
+    assert (result.status, result.stdout) == (2, "")
+    assert "use decode(value)" in result.stderr
+    result = select(sql.format(text="decode(a.value)"), value="Zürich")
+    assert (result.status, result.stderr) == (0, "")
+    assert [list(row.values()) for row in json.loads(result.stdout)] == [["Zürich"]]
+
+
+@pytest.mark.parametrize(
+    ("sql", "message"),
+    [
+        ("copy (select a.value from a, 'only.csv') to 'out.csv'", "use decode(value)"),
+        ("pivot a on value using count(*)", "use decode(value)"),
+        (
+            "create macro m(f) as table select a.value::varchar from a, read_csv(f); from m('only.csv')",
+            "cannot check",
+        ),
+        ("from query('select a.value::varchar from a, ''only.csv''')", "cannot check"),
+        ("select nosuch from a, 'only.csv'", "nosuch"),
+        ("select nosuch from (pivot a on decode(value))", "nosuch"),
+    ],
+)
+def test_no_statement_on_bytes_runs_unchecked(select, tmp_path, sql, message):
+    result = select(sql)
+    assert (result.status, result.stdout) == (2, "")
+    assert message in result.stderr
+    assert not list(tmp_path.glob("out.*"))
+
+
+def test_from_json_gives_exact_decimals(select):
+    number = "1234567890123456789012345.67"
+    sql = """select from_json(decode(value), '{"price": "decimal(38, 2)"}').price from a"""
+    result = select(sql, value=f'{{"id": 1, "price": {number}}}')
+    assert [list(row.values()) for row in json.loads(result.stdout)] == [[number]]
+
+
 def test_a_cast_of_keys_is_refused_only_if_it_would_change_one(select):
     assert select("select redpanda.key::varchar from a", key="é".encode()).status == 2
     assert select("select redpanda.key::varchar from a", key=None).status == 0
 
 
-def test_a_pipe_is_read_once(select):
+@pytest.mark.parametrize(
+    ("sql", "rows"),
+    [
+        ("select sum(n) as total from a, read_csv('{}')", [{"total": 3}]),
+        ("select sum(n) as total from read_csv('{}'), a", [{"total": 3}]),
+        ("select value::varchar from a, read_csv('{}')", None),
+    ],
+)
+def test_a_pipe_is_read_once_and_its_statement_is_checked(select, sql, rows):
     reader, writer = os.pipe()
     os.write(writer, b"n\n1\n2\n")
     os.close(writer)
-    result = select(f"select sum(n) as total from a, read_csv('/dev/fd/{reader}')")
+    result = select(sql.format(f"/dev/fd/{reader}"))
     os.close(reader)
-    assert json.loads(result.stdout) == [{"total": 3}]
+    assert (result.status, json.loads(result.stdout or "null")) == (0 if rows else 2, rows)
 
 
 def test_bytes_that_are_not_text_are_marked_or_refused(select):
