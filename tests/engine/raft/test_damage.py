@@ -73,6 +73,7 @@ def test_leader_logs_and_continues_if_no_intact_copy_exists(in_memory, waiting, 
         first.group().change_members(first.group().configuration.adding_learner(2))
         await waiting(lambda: first.manager.damaged_reads > 1)
         assert first.owners[1].leads is not None
+        await waiting(lambda: first.group().refusal(1) is None)  # until the membership change is durable
         end = first.append(b"after")
         await waiting(lambda: first.owners[1].high_watermark == end)
         assert second.group().log.end_offset <= 30
