@@ -13,7 +13,7 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 
-from confluent_kafka import IsolationLevel, KafkaError, KafkaException, TopicCollection, admin
+from confluent_kafka import OFFSET_INVALID, IsolationLevel, KafkaError, KafkaException, TopicCollection, admin
 from confluent_kafka import TopicPartition as LibraryPartition
 
 from rpk.client.deadline import Deadline
@@ -117,6 +117,8 @@ class TopicLookup:
             listed = {(item.topic, item.partition): future.result() for item, future in futures.items()}
         except KafkaException:
             return None
+        if any(each.offset == OFFSET_INVALID for each in listed.values()):
+            return None  # if the connection breaks, librdkafka reports no error
         return {key: Position.of(each.offset, each.leader_epoch) for key, each in listed.items()}
 
     def admin_client(self) -> KafkaClient:
