@@ -109,9 +109,10 @@ def number_in(text: str) -> Decimal | None:
 
 
 def is_readable(text: str) -> bool:
-    """Return whether a string is text that someone wrote, such as an amount with its unit, rather than bytes.
+    """Return whether a string is printable text, such as "$5", and so not the bytes of a decimal.
 
-    White space is text too, unless it is alone or beside one character other than a digit, as in the bytes of 24.99.
+    Tabs and line breaks count as printable only with a digit or at least two other characters: the bytes of 24.99
+    are a tab and one letter.
     """
     if text.replace("\xa0", " ").isprintable():
         return True

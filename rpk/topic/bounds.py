@@ -92,7 +92,7 @@ def resolve_bounds(
         stops = None
     else:
         stops = latest if offsets.end.kind == "timestamp" else resolve(offsets.end)
-    # Offset 0 commonly stands for the oldest record.
+    # Offset 0 means the log start offset, even if it has been deleted.
     if offsets.start.kind == "offset" and (first := offsets.start.number) > 0:
         for key in (key for key in keys if first < earliest[key]):
             raise records_deleted(

@@ -106,7 +106,7 @@ def command(
 
     The source is in the current cluster (--profile, -X, RPK_*). So is the destination, unless you set --to-profile,
     to which -X and RPK_* do not apply. Schema IDs in records must refer to the same schemas in both clusters,
-    so the copy fails if it cannot ask both registries.
+    so the copy fails if either registry is unavailable.
 
     --timeout limits each request (default 1m) and the wait for committed records behind an open transaction (default
     2m). If that transaction stays open, the records before it are copied and the exit status is 3.

@@ -38,8 +38,9 @@ class SchemaCheck:
         self._listed: set[int | UUID] | None = None
 
     def check(self, records: Iterable[RawRecord]) -> None:
-        """Raise OperationFailed if the destination's registry lacks a schema of these records, or has another under
-        its id, and RpkError if either registry cannot be asked.
+        """Raise OperationFailed if a schema of these records is missing or different in the destination's registry.
+
+        Raises RpkError if a request to either registry fails.
         """
         for _, _, payload in records:
             try:
@@ -53,7 +54,7 @@ class SchemaCheck:
     def _compare(self, number: int | UUID) -> None:
         if isinstance(number, int) and not 0 < number < 2**31:
             return
-        with _asking("source", number):
+        with _explaining_errors("source", number):
             if len(self._seen) >= LOOKUPS_MAX:
                 if self._listed is None:
                     self._listed = _listed_ids(self._source)
@@ -62,7 +63,7 @@ class SchemaCheck:
             self._seen.add(number)
             if (at_source := _schema(self._source, number)) is None:
                 return
-        with _asking("destination", number):
+        with _explaining_errors("destination", number):
             at_destination = _schema(self._destination, number)
         if at_destination != at_source:
             # A GUID is a digest of the stored text, which an import may format differently.
@@ -84,8 +85,8 @@ class SchemaCheck:
 
 
 @contextmanager
-def _asking(side: str, number: int | UUID) -> Iterator[None]:
-    """Say in a registry's error what it was asked for."""
+def _explaining_errors(side: str, number: int | UUID) -> Iterator[None]:
+    """Add the schema ID and the side of the copy to a registry's error."""
     try:
         yield
     except RpkError as error:

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 REQUEST_S = 5.0
 MISSING = "missing"
-"""Stands for the ID of a topic that the broker does not know."""
+"""The placeholder ID of a topic that the broker reports as unknown."""
 
 
 class Cluster:
@@ -132,7 +132,7 @@ class Cluster:
                     client.close()
 
     def reconnect(self) -> None:
-        """Ask another broker next time: one that is isolated serves stale metadata."""
+        """Use another broker for the next request, because an isolated one serves stale metadata."""
         with self.client() as client:
             client.close()
             client.rotate_bootstrap()

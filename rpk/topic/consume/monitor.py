@@ -70,7 +70,7 @@ class Monitor:
         self._wanted: Mapping[TopicPartition, Wanted] = {}
         self._ticked_s = self._failing_since_s = time.monotonic()
         self._due_s = self._ticked_s + INTERVAL_S
-        self._said: set[str] = set()
+        self._announced: set[str] = set()
 
     def poll(
         self, wanted: Callable[[], Mapping[TopicPartition, Wanted]], silent_s: float, *, confirms: bool
@@ -121,8 +121,8 @@ class Monitor:
         now_s, self._last = time.monotonic(), report
         is_urgent = report.problem or report.storage_error or MISSING in report.ids.values()
         self._due_s = now_s if is_urgent else now_s + INTERVAL_S
-        if report.problem is None and self.problem is not None and "outage" in self._said:
-            self._said.remove("outage")
+        if report.problem is None and self.problem is not None and "outage" in self._announced:
+            self._announced.remove("outage")
             self._out.notice("the partitions are available again")
         if self.problem is None:
             self._failing_since_s = now_s
@@ -132,7 +132,7 @@ class Monitor:
             if min(failing_s, silent_s) >= self.outage_s:
                 raise self.outage(f"the records have been unavailable for {self.outage_s:g}s")
             if failing_s and not self.lost_topics(report.ids):
-                self._say(
+                self._announce(
                     "outage",
                     self._out.warning,
                     f"{reason(report.problem)}; retrying for up to {self.outage_s:g}s",
@@ -143,16 +143,16 @@ class Monitor:
             raise _blocked(report, f"it has not ended for {self._transaction_s:g}s")
         if report.blocked and silent_s >= INTERVAL_S:
             waiting = f"waiting up to {self._transaction_s:g}s for {min(report.blocked.values())}"
-            self._say("transaction", self._out.notice, f"{waiting}; committed records follow it")
+            self._announce("transaction", self._out.notice, f"{waiting}; committed records follow it")
         if report.stale is not None and report.stale.retryable and self._known is not None:
-            self._say("stale", self._out.warning, reason(report.stale))
+            self._announce("stale", self._out.warning, reason(report.stale))
         elif report.problem is None:
-            self._said.discard("stale")
+            self._announced.discard("stale")
         return report
 
-    def _say(self, subject: str, print_line: Callable[[str], None], text: str) -> None:
-        if subject not in self._said:
-            self._said.add(subject)
+    def _announce(self, subject: str, print_line: Callable[[str], None], text: str) -> None:
+        if subject not in self._announced:
+            self._announced.add(subject)
             print_line(text)
 
     def lost_topics(self, ids: Mapping[str, str]) -> dict[str, bool]:

@@ -36,7 +36,7 @@ class Wanted(NamedTuple):
 
 @dataclass(kw_only=True)
 class Report:
-    """What a probe found. `problem` is an error that made it incomplete."""
+    """The result of one probe. `problem` is an error that made it incomplete."""
 
     wanted: Mapping[TopicPartition, Wanted]
     started_s: float
@@ -129,7 +129,7 @@ class Prober:
             report.stale = stale
 
     def _look_past_the_end(self, report: Report, keys: set[TopicPartition]) -> None:
-        """Examine partitions that have nothing to fetch, although their range may go on."""
+        """Check partitions with nothing to fetch for a truncation, and for committed records past the last stable offset."""
         wanted = {key: report.wanted[key] for key in keys if report.is_thorough or report.wanted[key].end}
         self._blockers = {at: text for at, text in self._blockers.items() if at[0] in wanted}
         ranges = {}

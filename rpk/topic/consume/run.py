@@ -77,8 +77,12 @@ def _reading(run: Run, cluster: Cluster) -> Iterator[Interrupt]:
             if interrupt.signal_number == signal.SIGINT and is_terminal(run.out.stderr):
                 # Ends the line on which the terminal echoed ^C.
                 print(file=run.out.stderr, flush=True)
-            is_told = isinstance(error, RpkError) and error.name == STALE
-            if not is_told and (stale := staleness(run, cluster.read_replicas)) and stale.name == STALE:
+            is_stale_error = isinstance(error, RpkError) and error.name == STALE
+            if (
+                not is_stale_error
+                and (stale := staleness(run, cluster.read_replicas))
+                and stale.name == STALE
+            ):
                 run.out.warning(reason(stale))
             raise
     if (stale := staleness(run, cluster.read_replicas)) is not None:

@@ -68,7 +68,7 @@ class Selection:
 
 
 class Context(NamedTuple):
-    """What the sessions of one command share. The decoder runs before the predicate."""
+    """The objects that all sessions of one command share. The decoder runs before the predicate."""
 
     out: Output
     monitor: Monitor
