@@ -75,10 +75,11 @@ class CommandRunner:
             return status == 0 and not self._was_signalled()
         if status == 0:
             return True
+        hint = skip_hint(self._run, self._group, record)
         raise OperationFailed(
             failed,
             cause=f"it exited with status {status}" if status > 0 else f"it was killed by signal {-status}",
-            hint=skip_hint(self._run, self._group, record),
+            hint=hint if self._group else f"{hint}; to ignore failures, end the command with || true",
             name="EXEC_FAILED",
         )
 

@@ -257,6 +257,10 @@ def test_exec_commits_up_to_the_first_failure(cli, broker):
     assert cli(*arguments, "cat")[0] == b"3\n4\n"
 
 
+def test_a_failed_command_without_a_group_names_the_way_to_ignore_failures(cli, broker):
+    assert "|| true" in cli("consume", filled_topic(broker, 1), "--exec", "false", status=1)[1]
+
+
 def test_a_group_started_at_the_end_commits_its_start_but_not_a_failed_record(cli, broker):
     topic = filled_topic(broker, 5)
     with consuming(cli, topic, "-g", topic, "-o", "end", "--exec", "false") as process:
