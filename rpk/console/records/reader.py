@@ -137,6 +137,7 @@ class Reader:
                 f"the brokers returned no records of {self._topic} for {IDLE_S:g} s",
                 hint="check the cluster with rpk doctor",
             )
+        session.check_complete()
 
     def follow(self, starts: Mapping[int, int]) -> Iterator[Sequence[Record]]:
         """Yield records from these offsets on, without end."""
