@@ -131,11 +131,15 @@ class RpkYaml:
         return f"globals of {self.path}", settings_of({"globals": self.globals}, self.path)
 
     def save(self) -> bool:
-        """Write the file atomically, with mode 0600 if it is new. Return whether it changed."""
+        """Write the file atomically, closed to other users if it is new or has a secret. Return whether it changed."""
+        from rpk.config import redact, settings_file
+
         self.data["version"] = max(VERSION, as_int(self.data.get("version")) or 0)
         apply_types(self.data)
         text = dump(self.data)
-        return files.read_text(self.path) != text if self.dry_run else files.write_text(self.path, text)
+        if self.dry_run:
+            return files.read_text(self.path) != text
+        return settings_file.write(self.path, text, self.data, is_secret=redact.is_secret_setting)
 
 
 def load(path: str, warn: Callable[[str], None] = lambda _: None, *, required: bool = False) -> RpkYaml:

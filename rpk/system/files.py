@@ -1,4 +1,4 @@
-"""Reading of text files in any Unicode encoding, and atomic writes that preserve owner and mode."""
+"""Reading of text files in any Unicode encoding, and atomic writes that keep private files closed to other users."""
 
 from __future__ import annotations
 
@@ -12,6 +12,11 @@ from rpk.out.errors import NotFound, OperationFailed, UsageError
 from rpk.system.platform import sync_file
 
 PRIVATE_MODE = 0o600
+_OTHERS = stat.S_IROTH | stat.S_IWOTH
+
+
+class NotPrivate(OperationFailed):
+    """A file cannot be closed to other users, so it was not written."""
 
 
 def read_text(path: str) -> str | None:
@@ -60,13 +65,30 @@ def require_unicode(text: str, source: str, *, first_line: int = 1) -> str:
     return text
 
 
-def write_text(path: str, text: str, *, mode: int = PRIVATE_MODE) -> bool:
+def write_text(path: str, text: str, *, mode: int = PRIVATE_MODE, group: int | None = None) -> bool:
     """Replace `path` by `text`; True when it changed.
 
-    A new file gets `mode`; an existing one keeps its mode and owner. A symbolic link is followed. Where the
-    file cannot be renamed over (a bind mount: EBUSY, EXDEV) it is rewritten in place. A pipe or device is only written to.
+    A new file gets `mode`; an existing one keeps its mode and owner. If `mode` is closed to other users, an existing
+    file that is open to them is closed first, or NotPrivate is raised. `group` may read a file that is created or closed.
+
+    A symbolic link is followed. Where the file cannot be renamed over (a bind mount: EBUSY, EXDEV) it is rewritten in
+    place. A pipe or device is only written to.
     """
-    return write_bytes(path, text.encode("utf-8", "surrogateescape"), mode=mode)
+    return write_bytes(path, text.encode("utf-8", "surrogateescape"), mode=mode, group=group)
+
+
+def update_text(path: str, text: str, *, mode: int = PRIVATE_MODE) -> bool:
+    """Like `write_text` for a text without secrets: an existing file always keeps its mode."""
+    return _write(path, text.encode("utf-8", "surrogateescape"), mode, None)
+
+
+def is_open_to_others(path: str) -> bool:
+    """Return whether the path is a regular file that every user may read or write."""
+    try:
+        mode = os.stat(path).st_mode
+    except OSError:
+        return False
+    return stat.S_ISREG(mode) and bool(mode & _OTHERS)
 
 
 def write_for_owner(path: str, text: str) -> None:
@@ -107,7 +129,7 @@ def remove(path: str) -> bool:
 def shorten_text(path: str, text: str) -> None:
     """Replace the file with `text`, which must not be longer than its content. This also works on a full disk."""
     try:
-        write_text(path, text)
+        update_text(path, text)
     except OperationFailed as error:
         cause = error.__cause__
         if not isinstance(cause, OSError) or cause.errno not in (errno.ENOSPC, errno.EDQUOT):
@@ -115,15 +137,36 @@ def shorten_text(path: str, text: str) -> None:
         _in_place(os.path.realpath(path), text.encode("utf-8", "surrogateescape"))
 
 
-def write_bytes(path: str, data: bytes, *, mode: int = PRIVATE_MODE) -> bool:
+def write_bytes(path: str, data: bytes, *, mode: int = PRIVATE_MODE, group: int | None = None) -> bool:
     """Replace `path` with `data`, as `write_text` does for text."""
+    if not mode & _OTHERS and is_open_to_others(path) and not is_stream(path):
+        _close_to_others(path, group)
+    return _write(path, data, mode, group)
+
+
+def _close_to_others(path: str, group: int | None) -> None:
+    """Leave only the owner's access, and read access for `group`. The old group may include every user, as staff does."""
+    try:
+        mode = os.stat(path).st_mode & stat.S_IRWXU
+        if group is not None:
+            os.chown(path, -1, group)
+        os.chmod(path, mode if group is None else mode | stat.S_IRGRP)
+    except OSError as error:
+        raise NotPrivate(
+            f"cannot close {path} to other users, so nothing was written to it",
+            cause=error.strerror,
+            hint="run the command with sudo, or use a file that only you and the broker's user can read",
+        ) from error
+
+
+def _write(path: str, data: bytes, mode: int, group: int | None) -> bool:
     try:
         if is_stream(path):
             with open(path, "ab") as file:
                 file.write(data)
             return True
         path = os.path.realpath(path)
-        return _replace(path, data, mode)
+        return _replace(path, data, mode, group)
     except OSError as error:
         raise refused("write", path, error) from error
 
@@ -155,7 +198,7 @@ def refused(description: str, path: str, error: OSError) -> OperationFailed:
     return OperationFailed(f"cannot {description} {path}", cause=error.strerror or str(error), hint=hint)
 
 
-def _replace(path: str, data: bytes, mode: int) -> bool:
+def _replace(path: str, data: bytes, mode: int, group: int | None) -> bool:
     try:
         with open(path, "rb") as file:
             if file.read() == data:
@@ -179,6 +222,10 @@ def _replace(path: str, data: bytes, mode: int) -> bool:
             file.flush()
             if status is not None and (status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()):
                 os.chown(file.fileno(), status.st_uid, status.st_gid)
+            elif status is None and group is not None:
+                with contextlib.suppress(PermissionError):  # no broker depends on a new file yet
+                    os.chown(file.fileno(), -1, group)
+                    mode |= stat.S_IRGRP
             os.fchmod(file.fileno(), (status.st_mode & 0o7777) if status is not None else mode)
             sync_file(file.fileno())
         os.rename(temporary, path)

@@ -26,10 +26,20 @@ def test_an_existing_file_keeps_its_mode_and_a_link_stays_a_link(tmp_path):
     path.write_text("old")
     path.chmod(0o644)
     link.symlink_to(path)
-    assert files.write_text(str(link), "new")
+    assert files.update_text(str(link), "new")
     assert path.read_text() == "new"
     assert link.is_symlink()
     assert mode(path) == 0o644
+
+
+@pytest.mark.parametrize(("before", "after"), [(0o644, 0o600), (0o666, 0o600), (0o640, 0o640)])
+@pytest.mark.parametrize("text", ["old", "new"])
+def test_a_private_write_closes_an_existing_file(tmp_path, before, after, text):
+    path = tmp_path / "key"
+    path.write_text("old")
+    path.chmod(before)
+    files.write_text(str(path), text)
+    assert (path.read_text(), mode(path)) == (text, after)
 
 
 def test_nothing_is_written_when_nothing_changes(tmp_path):
