@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Annotated
 
 from typer import Option
@@ -58,7 +58,7 @@ def command(
     acls = selection.new_acls()
     if pattern.lower() not in {"literal", "prefixed"}:
         raise UsageError("--resource-pattern-type must be literal or prefixed for a new ACL")
-    _warn_of_asterisks(run.out, acls)
+    _check_asterisks(run.out, acls)
     errors: list[RpkError | None] = [None] * len(acls)
     if not dry_run:
         with Subsystems(run) as subsystems:
@@ -79,13 +79,24 @@ def _warn_if_not_denied(run: Run, created: Iterable[Acl]) -> None:
             )
 
 
-def _warn_of_asterisks(out: Output, acls: Iterable[Acl]) -> None:
-    """Warn about names such as ``app-*``: only a lone asterisk is a wildcard, so that would not match app-1."""
+def _check_asterisks(out: Output, acls: Sequence[Acl]) -> None:
+    """Warn about names such as ``app-*``: only a lone asterisk is a wildcard, so that would not match app-1.
+
+    Raises UsageError for such a denial of topics, which would deny nothing: no topic name has an asterisk.
+    """
+    denied = {acl.resource_name for acl in acls if (acl.resource_type, acl.permission) == ("topic", "deny")}
     for name, pattern in dict.fromkeys((acl.resource_name or "", acl.pattern) for acl in acls):
         if "*" not in name or (name, pattern) == ("*", "literal"):
             continue
         start, _, rest = name.partition("*")
-        hint = f"; to match a prefix, use {start} with --resource-pattern-type prefixed"
+        hint = f"to match a prefix, use {start} with --resource-pattern-type prefixed"
         if not start:
-            hint = "; to match all names, use * without --resource-pattern-type prefixed"
-        out.warning(f"the asterisk in {name} is not a wildcard{'' if rest else hint}")
+            hint = "to match all names, use * without --resource-pattern-type prefixed"
+        problem = f"the asterisk in {name} is not a wildcard"
+        if name in denied:
+            raise UsageError(
+                f"the ACL for topic {name} would deny nothing",
+                cause=problem,
+                hint="name each topic, or a prefix with --resource-pattern-type prefixed" if rest else hint,
+            )
+        out.warning(problem if rest else f"{problem}; {hint}")

@@ -184,3 +184,12 @@ def test_a_deny_acl_that_is_not_enforced_warns_on_a_terminal(invoke, broker, mon
     assert create("allow") == ""
     monkeypatch.setattr(Output, "is_attended", False)
     assert create("deny") == ""
+
+
+@pytest.mark.parametrize("name", ["pay.*", "*-pay", "* --resource-pattern-type prefixed"])
+def test_a_denial_that_matches_no_topic_is_refused(invoke, name):
+    result = invoke(
+        *f"security acl create --deny-principal bob --operation read --dry-run --topic {name}".split()
+    )
+    assert result.status == 2
+    assert "would deny nothing" in result.stderr
