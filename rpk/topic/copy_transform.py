@@ -9,9 +9,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from engine.model.topic_properties import ON_WRITE_TRANSFORM
 from rpk.client.kafka.configs import TOPIC
-from rpk.out.errors import result_or_raise
+from rpk.out.errors import results_or_raise
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from rpk.client.kafka.client import KafkaClient
 
 
@@ -24,9 +26,16 @@ class OnWrite(NamedTuple):
 
 def on_write_transform(client: KafkaClient, topic: str) -> OnWrite | None:
     """Return the topic's on-write transform, or None if its broker reports none. Raises RpkError."""
-    described = client.configs.describe(TOPIC, [topic], keys=[ON_WRITE_TRANSFORM])[topic]
-    for config in result_or_raise(described):
-        if config.name == ON_WRITE_TRANSFORM and config.value:
-            deployment, _, name = config.value.partition(":")
-            return OnWrite(name, deployment)
-    return None
+    return on_write_transforms(client, [topic]).get(topic)
+
+
+def on_write_transforms(client: KafkaClient, topics: Sequence[str]) -> dict[str, OnWrite]:
+    """Return the on-write transform of those topics that have one. Raises RpkError."""
+    described = client.configs.describe(TOPIC, topics, keys=[ON_WRITE_TRANSFORM]) if topics else {}
+    found = {}
+    for topic, configs in results_or_raise(described).items():
+        for config in configs:
+            if config.name == ON_WRITE_TRANSFORM and config.value:
+                deployment, _, name = config.value.partition(":")
+                found[topic] = OnWrite(name, deployment)
+    return found

@@ -33,6 +33,7 @@ FORCED_LOSSES = (
     "records that the source received after the last copy are lost, and their offsets will be reused",
     "a transaction over several partitions may be incomplete, and the copy is not verified",
     "configs that changed in the source after the copy began keep their old values: check the retention first",
+    "on-write transforms, DENY ACLs and schema validation are not compared: set them up before you continue",
     "group offsets are not copied: set them with rpk group seek before consumers start",
 )
 
@@ -71,6 +72,8 @@ def command(
     Ends rpk topic copy --keep-offsets. Start it while the source's clients still run: it compares every record, and then
     tells you to stop them. When they have stopped, it copies the rest, the group offsets and changed topic configs. It never changes the source.
 
+    No topic becomes writable while the destination lacks an on-write transform, a DENY ACL or the schema validation of the source.
+
     A producer that is idle for longer than --quiet-for appears stopped. A dry run exits 10 if something would block.
     """
     from rpk.topic.copy_schemas import SchemaCheck
@@ -97,11 +100,11 @@ def command(
         closing(Verifier(run, target, importer, schemas)) as verifier,
         Interrupt() as interrupt,
     ):
-        cutover = Cutover(run, importer, verifier, interrupt, quiet_s)
+        cutover = Cutover(run, target, importer, verifier, interrupt, quiet_s)
         blockers = cutover.dry_run() if dry_run else []
         if not dry_run:
             cutover.execute(wait_s)
-        warnings = list(cutover.warnings(target))
+        warnings = list(cutover.warnings())
     for warning in warnings:
         run.out.warning(warning)
     names = [each for each in names if each not in importer.topics.deleted]

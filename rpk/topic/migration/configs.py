@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from engine.model.topic_config import SCHEMA_CHECKS
 from engine.model.topic_properties import TOPIC_PROPERTIES
 from rpk.client.kafka.configs import SET, TOPIC, Change
 from rpk.out.errors import OperationFailed, results_or_raise
@@ -15,6 +16,9 @@ if TYPE_CHECKING:
 
     from rpk.client.kafka.client import KafkaClient
     from rpk.topic.copy_configs import Configs
+
+
+_VALIDATION_SWITCHES = {name for switches in SCHEMA_CHECKS.values() for name, _ in switches}
 
 
 class Difference(NamedTuple):
@@ -35,6 +39,11 @@ class Difference(NamedTuple):
         return self.destination is not None and copy_configs.deletes_more(
             self.name, self.source, self.destination
         )
+
+    @property
+    def skips_validation(self) -> bool:
+        """Whether the destination accepts records that the source's schema validation rejects."""
+        return self.name in _VALIDATION_SWITCHES and self.source.lower() == "true"
 
 
 def differences(topic: str, source: Configs, destination: Configs, replicas: int) -> Iterator[Difference]:
@@ -114,13 +123,20 @@ def _describe(client: KafkaClient, names: Sequence[str]) -> dict[str, Configs]:
     return {topic: {each.name: each for each in configs} for topic, configs in described.items()}
 
 
-def check_losses(found: Iterable[Difference]) -> None:
-    """Raise OperationFailed if a difference that remains would delete records."""
+def check_remaining(found: Sequence[Difference]) -> None:
+    """Raise OperationFailed if a difference that remains would delete records, or admit invalid ones."""
     if losses := [each for each in found if each.deletes_records and not each.is_corrected]:
         raise OperationFailed(
             "the destination would delete records that the source keeps",
             cause="; ".join(sentences(losses, dry_run=False)),
             hint="give both topics the same value with rpk topic alter-config, and run the command again",
+            name="DESTINATION_CONFLICT",
+        )
+    if unchecked := [each for each in found if each.skips_validation and not each.is_corrected]:
+        raise OperationFailed(
+            "the destination would accept records that the source's schema validation rejects",
+            cause="; ".join(sentences(unchecked, dry_run=False)),
+            hint="enable the validation in the destination's cluster or disable it on the source's topic, and run the command again",
             name="DESTINATION_CONFLICT",
         )
 

@@ -11,10 +11,12 @@ from rpk.out.errors import OperationFailed, RpkError, TransientError
 from rpk.out.progress import Progress
 from rpk.out.wording import listed
 from rpk.topic.copy_stalls import in_transaction
-from rpk.topic.migration import configs
+from rpk.topic.migration import configs, share_groups
+from rpk.topic.migration.denials import Denials
 from rpk.topic.migration.follow import catch_up
 from rpk.topic.migration.groups import commit_offsets, read_groups
 from rpk.topic.migration.importer import raise_first
+from rpk.topic.migration.obstacles import Obstacle, missing_transforms, refuse
 from rpk.topic.migration.omissions import omissions
 from rpk.topic.migration.topics import extents, import_sources
 
@@ -47,9 +49,17 @@ class Cutover:
     """The cutover of an importer's topics, all together. Methods raise RpkError."""
 
     def __init__(
-        self, run: Run, importer: Importer, verifier: Verifier, interrupt: Interrupt, quiet_s: float
+        self,
+        run: Run,
+        target: Run,
+        importer: Importer,
+        verifier: Verifier,
+        interrupt: Interrupt,
+        quiet_s: float,
     ) -> None:
         self._run = run
+        self._target = target
+        self._denials = Denials(run, target, importer)
         self._importer = importer
         self._verifier = verifier
         self._interrupt = interrupt
@@ -64,11 +74,12 @@ class Cutover:
         self._sample(dry_run=True)
         time.sleep(self._quiet_s)
         self._sample(dry_run=True)
-        blockers = list(self._blockers())
+        waits = list(self._blockers())
+        blockers = [*waits, *map(str, self._obstacles(dry_run=True))]
         try:
             self._compare_configs(dry_run=True)
             self._verify()
-            if not blockers and not any(self._importer.lags().values()):
+            if not waits and not any(self._importer.lags().values()):
                 self._check_deletions()
         except OperationFailed as error:
             blockers.append(f"{error.as_json()['message']}; {error.hint}")
@@ -77,6 +88,8 @@ class Cutover:
     def execute(self, wait_s: float) -> None:
         """Verify the copy, wait for the source's clients to stop, and move the groups and the topics."""
         importer = self._importer
+        self._sample(dry_run=False)
+        refuse(self._obstacles(dry_run=True))  # before the verification, which may take hours
         first_s = self._advance()
         self._compare_configs(dry_run=False)  # so that a conflict does not cost the clients a pause
         while time.monotonic() - first_s > self._quiet_s:  # what arrived meanwhile would lengthen the pause
@@ -92,7 +105,7 @@ class Cutover:
                 raise TransientError(
                     "the topics were not cut over",
                     cause="; ".join(blockers),
-                    hint="stop these clients, and run the command again",
+                    hint="stop these clients or take the step that is named, and run the command again",
                     name="SOURCE_IN_USE",
                 )
             if blockers and blockers != reported:
@@ -101,6 +114,7 @@ class Cutover:
             self._advance()
         self._check_deletions()
         self._compare_configs(dry_run=False)
+        refuse(self._obstacles(dry_run=False))
         importer.renew()
         commit_offsets(importer.destination, self.groups, self._present, importer.originals)
         make_writable(importer.destination, list(importer.topics.active))
@@ -140,6 +154,16 @@ class Cutover:
             error for name, error in topics.stopped.items() if name not in topics.deleted or not topics.active
         )
 
+    def _obstacles(self, *, dry_run: bool) -> list[Obstacle]:
+        """Return what the user must resolve. Unless `dry_run`, the share groups get their configs."""
+        target, importer, groups = self._target, self._importer, self.groups
+        return [
+            *missing_transforms(target, importer),
+            *self._denials.obstacles(groups.offsets),
+            *share_groups.conflicts(self._run, target, groups, self._present, importer.originals),
+            *share_groups.copy_configs(target, importer, groups, dry_run=dry_run),
+        ]
+
     def _compare_configs(self, *, dry_run: bool) -> None:
         importer = self._importer
         importer.renew()
@@ -148,7 +172,7 @@ class Cutover:
         )
         for each in configs.sentences((each for each in found if each.is_corrected), dry_run=dry_run):
             self._run.out.notice(each)
-        configs.check_losses(found)
+        configs.check_remaining(found)
         remaining = (each for each in found if not each.is_corrected)
         self._different_configs = list(configs.sentences(remaining, dry_run=dry_run))
 
@@ -195,6 +219,7 @@ class Cutover:
             yield f"group {_named(self.groups.reading)} has members in the source"
         if busy := self._present.with_members & self.groups.offsets.keys():
             yield f"group {_named(busy)} has members in the destination"
+        yield from map(str, share_groups.redeliveries(self._run, self.groups, self._importer.originals))
 
     def _check_deletions(self) -> None:
         for (name, index), keys in self._verifier.undeleted.items():
@@ -206,7 +231,7 @@ class Cutover:
                     name="VERIFICATION_FAILED",
                 )
 
-    def warnings(self, target: Run) -> Iterator[str]:
+    def warnings(self) -> Iterator[str]:
         """Yield what clients may miss in the destination."""
         yield from self._different_configs
         if deleted := self._importer.topics.deleted:
@@ -214,11 +239,9 @@ class Cutover:
                 f"topic {', '.join(sorted(deleted))} was deleted in the source, and is not cut over: delete its copy, "
                 "or keep it with rpk topic cutover NAME --force"
             )
-        if self.groups.shared:
-            yield f"the positions of share group {_named(self.groups.shared)} are not copied"
-        if unchecked := {name for name, _ in self._verifier.unchecked}:
-            yield f"{_named(unchecked)} has too many keys to check all of them for missed tombstones"
-        yield from omissions(self._run, target, self._importer)
+        for role, cause in self._denials.unchecked_roles.items():
+            yield f"role {role} has a DENY ACL, but its members were not compared: {cause}"
+        yield from omissions(self._run, self._target, self._importer)
 
 
 def _named(names: Iterable[str]) -> str:

@@ -12,6 +12,7 @@ from rpk.out.tables import Column
 from rpk.topic.copy_stalls import in_transaction, open_transaction
 from rpk.topic.interrupt import Interrupt
 from rpk.topic.migration.importer import Importer
+from rpk.topic.migration.obstacles import missing_transforms
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -37,6 +38,8 @@ def copy_with_offsets(
             importer.refresh_all(interrupt, dry_run=True)
         else:
             importer.refresh()
+            for each in missing_transforms(target, importer):  # a forced cutover cannot find them
+                run.out.warning(f"before the cutover: {each}")
             catch_up(run, importer, interrupt)
         report_at_s = 0.0
         while follow and not dry_run and importer.topics.active:

@@ -1,9 +1,10 @@
-"""Moves the committed offsets of consumer groups at the cutover."""
+"""Moves the committed offsets of consumer groups, and the start offsets of share groups, at the cutover."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from rpk.client.kafka.model import SHARE
 from rpk.out.errors import result_or_raise, results_or_raise
 from rpk.topic.migration.importer import raise_first
 
@@ -23,16 +24,20 @@ class Groups(NamedTuple):
     reading: set[str]
     """The groups with members that use these topics."""
     with_members: set[str]
-    shared: list[str]
-    """All share groups, whose state cannot be copied."""
+    names: set[str]
+    shared: set[str]
+    """The share groups among `names`."""
+
+    @property
+    def moved_share_groups(self) -> set[str]:
+        return self.shared & self.offsets.keys()
 
 
 def read_groups(client: KafkaClient, topics: Collection[str]) -> Groups:
     """Read every group. Raises RpkError rather than overlook one."""
     listed, errors = client.groups.list()
     raise_first(errors.values())
-    shared = [each.name for each in listed if each.protocol_type == "share"]
-    described = client.groups.describe([each.name for each in listed if each.protocol_type != "share"])
+    described = client.groups.describe([each.name for each in listed])
     raise_first(each.error for each in described)
     offsets: dict[str, dict[TopicPartition, Committed]] = {}
     for name, committed in results_or_raise(client.groups.offsets_of(described)).items():
@@ -45,7 +50,13 @@ def read_groups(client: KafkaClient, topics: Collection[str]) -> Groups:
         for member in group.members
         if group.name in offsets or any(topic in topics for topic in (*member.topics, *dict(member.assigned)))
     }
-    return Groups(offsets, reading, {each.name for each in described if each.members}, shared)
+    return Groups(
+        offsets,
+        reading,
+        with_members={each.name for each in described if each.members},
+        names={each.name for each in described},
+        shared={each.name for each in described if each.protocol_type == SHARE},
+    )
 
 
 def commit_offsets(
@@ -67,6 +78,9 @@ def commit_offsets(
             for key, offset in bounded.items()
             if key not in present or present[key].offset < offset
         }:
-            raise_first(
-                client.groups.commit(name, ahead, {key: offsets[key].metadata for key in ahead}).values()
+            results = (
+                client.groups._set_share_offsets(name, ahead)
+                if name in source.shared
+                else client.groups.commit(name, ahead, {key: offsets[key].metadata for key in ahead})
             )
+            raise_first(results.values())

@@ -1,16 +1,19 @@
-"""Finds what the source has and a cutover leaves behind: topics, schemas, ACLs, users and quotas."""
+"""Finds what the source has and a cutover leaves behind: topics, subjects, transforms, ACLs, users and quotas.
+
+None of them loses a record or widens access; see `obstacles` for those that would.
+"""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from engine.security.user_names import user_name_error
-from rpk.client import registry
-from rpk.client.kafka.acls import EVERY_ACL
-from rpk.client.kafka.addresses import is_acl_host, normalized
+from rpk.client import admin, registry
+from rpk.client.kafka.addresses import normalized
 from rpk.client.users import Users
 from rpk.out.errors import RpkError
 from rpk.out.wording import listed
+from rpk.topic.migration.denials import effective_acls
 from rpk.topic.migration.topics import SCHEMAS_TOPIC, belongs_to_brokers, extents, import_sources
 
 if TYPE_CHECKING:
@@ -25,6 +28,7 @@ def omissions(run: Run, target: Run, importer: Importer) -> Iterator[str]:
     for comparison in (
         _topics(run, importer),
         _subjects(run, target),
+        _transforms(run, target, importer),
         _access(target, importer),
         _quotas(importer),
     ):
@@ -59,7 +63,7 @@ def _topics(run: Run, importer: Importer) -> Iterator[str]:
         yield f"topic {', '.join(sorted(left))} is not part of this cutover: its clients must stay at the source"
     own = sorted(each.name for each in others if belongs_to_brokers(each) and not each.internal)
     if SCHEMAS_TOPIC in (each.name for each in others) and run.settings.is_default("registry.hosts"):
-        yield "the schemas were not compared: set registry.hosts in the source's profile"
+        yield "the subjects were not compared: set registry.hosts in the source's profile"
     if own := [name for name in own if name != SCHEMAS_TOPIC]:
         yield f"topic {', '.join(own)} belongs to the source's brokers, and is not copied"
 
@@ -71,13 +75,23 @@ def _subjects(run: Run, target: Run) -> Iterator[str]:
                 yield f"the destination lacks subject {listed(sorted(missing))}; use rpk cluster export and apply"
 
 
+def _transforms(run: Run, target: Run, importer: Importer) -> Iterator[str]:
+    """A transform with output topics must follow the cutover, or it would process the imported records again."""
+    if any(each.settings.is_default("admin.hosts") for each in (run, target)):
+        return
+    with admin.connect(run) as old, admin.connect(target) as new:
+        required = {
+            each["name"]
+            for each in old.transforms.all()
+            if each.get("input_topic") in importer.topics.active and not each.get("on_write")
+        }
+        if required and (missing := required.difference(each["name"] for each in new.transforms.all())):
+            yield f"deploy transform {listed(sorted(missing))} in the destination after the cutover, before producers start"
+
+
 def _access(target: Run, importer: Importer) -> Iterator[str]:
-    acls = {
-        normalized("acls", each)
-        for each in importer.source.acls.describe([EVERY_ACL])
-        if is_acl_host(each.host)
-    }
-    if missing := acls.difference(importer.destination.acls.describe([EVERY_ACL])):
+    acls = effective_acls(importer.source)
+    if acls and (missing := acls - effective_acls(importer.destination)):
         yield f"the destination lacks {len(missing)} Kafka ACL(s); move them with rpk cluster export and apply"
     names = {
         name for each in acls for kind, _, name in [(each.principal or "").partition(":")] if kind == "User"

@@ -16,6 +16,7 @@ from rpk.client.records.raw_records import RawRecord, payload_fields
 from rpk.out.errors import OperationFailed, RpkError
 from rpk.topic import copy_configs
 from rpk.topic.migration.importer import FETCH
+from rpk.topic.migration.key_set import KeySet
 from rpk.topic.migration.topics import extents
 from rpk.topic.produce_limits import topic_configs
 
@@ -26,9 +27,6 @@ if TYPE_CHECKING:
     from rpk.config.run import Run
     from rpk.topic.copy_schemas import SchemaCheck
     from rpk.topic.migration.importer import Importer
-
-KEYS_MAX = 1_000_000
-"""The limit on the keys of one partition that await a successor."""
 
 
 class Verifier:
@@ -44,14 +42,14 @@ class Verifier:
         self._verified: dict[TopicPartition, int] = {}
         self._is_compacted: dict[str, bool] = {}
         self.records = 0
-        self.undeleted: defaultdict[TopicPartition, set[int]] = defaultdict(set)
+        self.undeleted: defaultdict[TopicPartition, KeySet] = defaultdict(KeySet)
         """Hashes of the keys whose latest record is only in the copy."""
-        self.unchecked: set[TopicPartition] = set()
-        """The partitions that exceeded `KEYS_MAX`."""
 
     def close(self) -> None:
         for each in self._consumers:
             each.close()
+        for keys in self.undeleted.values():
+            keys.clear()
 
     def verify(self, on_progress: Callable[[int], None]) -> None:
         """Compare what has been copied since the last call. Raises RpkError at the first difference."""
@@ -71,7 +69,7 @@ class Verifier:
                             raise
                     elif error.name == "OFFSET_OUT_OF_RANGE" and now.start > start:
                         start = now.start  # retention overtook the comparison
-                        self.undeleted.pop(key, None)
+                        self.undeleted[key].clear()
                     else:
                         raise
             self._verified[key] = end
@@ -104,10 +102,8 @@ class Verifier:
             record_key, value, _ = payload_fields(payload)
             if value is None or record_key is None:
                 self.undeleted[key].discard(hash(record_key))
-            elif len(self.undeleted[key]) < KEYS_MAX:
-                self.undeleted[key].add(hash(record_key))
             else:
-                self.unchecked.add(key)
+                self.undeleted[key].add(hash(record_key))
 
 
 def _read(consumer: BatchConsumer, key: TopicPartition, offsets: range) -> Iterator[list[RawRecord]]:

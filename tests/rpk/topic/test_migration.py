@@ -2,11 +2,13 @@
 
 import json
 import random
+import re
+import shlex
 import uuid
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka import AcknowledgeType, Consumer, KafkaError, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient
 from kafka import KafkaConsumer
 from kafka import TopicPartition as KafkaPartition
@@ -17,13 +19,14 @@ from engine.wire.errors import DecodeError
 from engine.wire.imported_runs import decode_run, encode_run
 from engine.wire.records import build_batch
 from engine.wire.restored_batches import restored_batches
+from rpk.client.kafka.acls import Acls
 from rpk.client.kafka.configs import Configs
 from rpk.client.records import batch_consumer
 from rpk.client.records.batch_consumer import BatchConsumer
 from rpk.client.records.batches import batches
-from rpk.out.errors import OperationFailed
+from rpk.out.errors import AuthError, OperationFailed
 from rpk.topic import copy_stalls
-from rpk.topic.migration import importer
+from rpk.topic.migration import importer, key_set
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.clients.raw_kafka import RawKafka
@@ -49,6 +52,20 @@ class Migration:
         return self.rpk(
             f"topic cutover TOPIC --to-profile new --quiet-for 100ms --skip-schema-check {flags}", status
         )
+
+    def refused(self):
+        """Check that a dry run and a cutover leave the topic closed, and return the commands of the hint."""
+        self.cutover("--dry-run", status=10)
+        flags = "--to-profile new --quiet-for 100ms --wait-for 100ms --skip-schema-check --format json"
+        result = self.invoke("topic", "cutover", self.topic, *flags.split(), "--profile", "old")
+        assert result.status != 0
+        assert self.produce(self.new, b"early")[0].code() == KafkaError.POLICY_VIOLATION
+        return list(dict.fromkeys(re.findall(r"rpk (.*? --profile \w+)", result.stdout + result.stderr)))
+
+    def follow(self, *commands):
+        for each in commands:
+            result = self.invoke(*shlex.split(each))
+            assert result.status == 0, result.stderr
 
     def records(self, at):
         layout = r"%p,%o,%d,%k{hex},%v{hex}\n"
@@ -93,14 +110,15 @@ def brokers(tmp_path_factory):
         BrokerProcess(tmp_path_factory.mktemp("old"), cluster=cluster) as old,
         BrokerProcess(tmp_path_factory.mktemp("new"), cluster=cluster) as new,
     ):
-        yield old.bootstrap, new.bootstrap
+        yield old, new
 
 
 @pytest.fixture
 def move(brokers, invoke, home):
-    for name, address in zip(("old", "new"), brokers, strict=True):
-        assert invoke("profile", "create", name, "-s", f"brokers={address}").status == 0
-    return Migration(invoke, *brokers)
+    for name, broker in zip(("old", "new"), brokers, strict=True):
+        addresses = ("-s", f"brokers={broker.bootstrap}", "-s", f"admin.hosts={broker.admin_url}")
+        assert invoke("profile", "create", name, *addresses).status == 0
+    return Migration(invoke, *(each.bootstrap for each in brokers))
 
 
 @pytest.mark.smoke
@@ -203,7 +221,8 @@ def test_a_truncated_source_is_detected_even_after_it_has_grown_again(move):
 
 @pytest.mark.integration
 @pytest.mark.parametrize("is_paused", [False, True])
-def test_compaction_is_tolerated_unless_a_tombstone_was_missed(move, is_paused):
+def test_compaction_is_tolerated_unless_a_tombstone_was_missed(move, monkeypatch, is_paused):
+    monkeypatch.setattr(key_set, "IN_MEMORY_MAX", 0)
     move.rpk(
         "topic create TOPIC -c cleanup.policy=compact -c segment.bytes=100 -c min.cleanable.dirty.ratio=0"
     )
@@ -383,3 +402,125 @@ def test_an_unreachable_broker_is_named_while_other_partitions_are_copied(move, 
         report = move.rpk("topic copy TOPIC --keep-offsets --to-profile new --timeout 3s", status=3)
     assert "makes no progress" in report
     assert len(move.records("new")) == 2
+
+
+MASK = 'export default (record) => ({ ...record, value: "masked" })'
+
+
+@pytest.mark.integration
+def test_a_missing_on_write_transform_stops_the_cutover(move, tmp_path):
+    (code := tmp_path / "mask.js").write_text(MASK)
+    move.rpk("topic create TOPIC")
+    move.rpk(f"transform deploy {code} --name TOPIC --on-write TOPIC")
+    move.produce(move.old, b"card")
+    assert "lacks the on-write transform" in move.copy()
+    (deploy,) = move.refused()
+    assert deploy == f"transform deploy FILE --name {move.topic} --on-write {move.topic} --profile new"
+
+
+@pytest.mark.integration
+def test_a_transform_with_output_topics_is_named(move, tmp_path):
+    (code := tmp_path / "mask.js").write_text(MASK)
+    move.rpk("topic create TOPIC TOPIC-out")
+    move.rpk(f"transform deploy {code} --name TOPIC -i TOPIC -o TOPIC-out")
+    move.copy()
+    assert f"deploy transform {move.topic} in the destination" in move.cutover()
+
+
+@pytest.mark.integration
+def test_missing_denials_and_members_of_denied_roles_stop_the_cutover(move):
+    move.rpk("topic create TOPIC")
+    move.copy()
+    commit(move.old, move.topic, move.topic, {0: 0})
+    move.rpk("security role create TOPIC")
+    move.rpk("security role assign TOPIC --principal eve")
+    for flags in (
+        "--deny-role TOPIC --topic TOPIC",
+        f"--deny-principal bob --deny-host ::1 --group {move.topic[:20]} --resource-pattern-type prefixed",
+        "--deny-principal bob --topic unrelated",
+    ):
+        move.rpk(f"security acl create --operation read {flags}")
+    move.follow(*move.refused())
+    move.cutover()
+    assert move.rpk("security acl list", at="new").count("DENY") == 2
+    assert "eve" in move.rpk("security role describe TOPIC", at="new")
+
+
+@pytest.mark.integration
+def test_unreadable_acls_stop_the_cutover_only_if_the_destination_admits_others(move, monkeypatch):
+    describe = Acls.describe
+
+    def deny_at_source(self, filters):
+        if move.old.endswith(f":{self._client.bootstrap().address.rpartition(':')[2]}"):
+            raise AuthError("cannot list ACLs", name="CLUSTER_AUTHORIZATION_FAILED")
+        return describe(self, filters)
+
+    move.rpk("topic create TOPIC")
+    move.copy()
+    monkeypatch.setattr(Acls, "describe", deny_at_source)
+    move.cutover("--dry-run")
+    move.rpk("security acl create --allow-principal * --operation read --topic TOPIC", at="new")
+    assert "DENY ACLs cannot be read" in move.cutover(status=1)
+
+
+@pytest.mark.integration
+def test_schema_validation_that_the_destination_rejects_stops_the_cutover(move):
+    move.rpk("cluster config set enable_schema_id_validation redpanda")
+    move.rpk("topic create TOPIC -c redpanda.value.schema.id.validation=true")
+    move.copy()
+    assert "would accept records that the source's schema validation rejects" in move.cutover(status=1)
+    move.rpk("cluster config set enable_schema_id_validation redpanda", at="new")
+    move.cutover()
+    assert config_of(move, "redpanda.value.schema.id.validation", "new") == "true"
+
+
+def work(move, bootstrap, count, release=()):
+    """Take `count` records as a member of the topic's share group, and return their values."""
+    settings = {"group.id": move.topic, "share.acknowledgement.mode": "explicit", "log_level": 0}
+    values = []
+    with closing(ShareConsumer({"bootstrap.servers": bootstrap, **settings})) as consumer:
+        consumer.subscribe([move.topic])
+
+        def has_all():
+            for each in consumer.poll(0.2):
+                values.append(each.value())
+                is_released = each.value() in release
+                consumer.acknowledge(each, AcknowledgeType.RELEASE if is_released else AcknowledgeType.ACCEPT)
+            return len(values) >= count
+
+        wait_until(has_all, "the share group gets its records")
+        consumer.commit_sync(30)
+    return values
+
+
+def start_share_group(move, *values):
+    move.rpk("topic create TOPIC")
+    move.rpk("group alter-config TOPIC --set share.auto.offset.reset=earliest")
+    move.produce(move.old, *values)
+
+
+@pytest.mark.integration
+def test_a_share_group_moves_with_its_backlog_and_configs(move):
+    start_share_group(move, b"done")
+    move.rpk("group alter-config TOPIC --set share.isolation.level=read_committed")
+    work(move, move.old, 1)
+    move.produce(move.old, b"waiting")
+    move.copy()
+    move.cutover()
+    assert "read_committed" in move.rpk("group describe-config TOPIC", at="new")
+    assert work(move, move.new, 1) == [b"waiting"]
+
+
+@pytest.mark.integration
+def test_a_share_group_that_would_repeat_or_skip_records_stops_the_cutover(move):
+    start_share_group(move, b"open", b"done")
+    work(move, move.old, 2, release=[b"open"])
+    move.copy()
+    (accept_redelivery,) = move.refused()
+    move.follow(accept_redelivery)
+    move.rpk("group alter-config TOPIC --set share.auto.offset.reset=earliest", at="new")
+    work(move, move.new, 2)
+    use_source, _ = move.refused()
+    move.follow(use_source)
+    move.cutover()
+    assert work(move, move.new, 2) == [b"open", b"done"]
