@@ -17,7 +17,7 @@ from rpk.cli.loader import LazyGroup, named_leaf
 from rpk.cli.table import ROOT
 from rpk.config.run import Options, Run, enter, leave
 from rpk.out.colour import CHOICES
-from rpk.out.errors import OperationFailed, RpkError
+from rpk.out.errors import AuthError, OperationFailed, RpkError
 
 if TYPE_CHECKING:
     from rpk.config.address_sources import Api
@@ -106,6 +106,10 @@ def _report(run: Run, error: RpkError) -> int:
     except OperationFailed:
         """Report `error` instead: it is this same write failure, or a more important one."""
     status = _status(run, error)
+    if isinstance(error, AuthError) and run.has_settings:
+        from rpk.config.target import withheld_hint
+
+        error.hint = withheld_hint(run.settings) or error.hint
     try:
         run.out.format = run.options.format
         run.out.error(error)

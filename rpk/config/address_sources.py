@@ -13,24 +13,22 @@ from rpk.config.settings import ADMIN_PORT, KAFKA_PORT, REGISTRY_PORT, Settings,
 
 
 class Api(NamedTuple):
-    """One API of a cluster. `key` is the setting that has its addresses."""
+    """One API of a cluster. `key` is the setting that has its addresses, and `tls` the prefix of its TLS settings."""
 
     key: str
     title: str
     port: int
+    tls: str
 
 
-KAFKA = Api("brokers", "Kafka API", KAFKA_PORT)
-ADMIN = Api("admin.hosts", "Admin API", ADMIN_PORT)
-REGISTRY = Api("registry.hosts", "Schema Registry", REGISTRY_PORT)
+KAFKA = Api("brokers", "Kafka API", KAFKA_PORT, "tls.")
+ADMIN = Api("admin.hosts", "Admin API", ADMIN_PORT, "admin.tls.")
+REGISTRY = Api("registry.hosts", "Schema Registry", REGISTRY_PORT, "registry.tls.")
+APIS = (KAFKA, ADMIN, REGISTRY)
 
-_SOURCES: tuple[str | tuple[str, ...], ...] = (
-    ("RPK_", "REDPANDA_"),
-    "project file ",
-    "profile ",
-    "rpk section ",
-    "default",
-)
+VARIABLES = ("RPK_", "REDPANDA_")
+PROJECT_FILE = "project file "
+_SOURCES: tuple[str | tuple[str, ...], ...] = (VARIABLES, PROJECT_FILE, "profile ", "rpk section ", "default")
 """The prefixes of the source names in `rpk.config.resolve` that rank below the command line, highest first."""
 
 
@@ -40,7 +38,11 @@ def overriding(settings: Settings, api: Api) -> list[Api]:
     Either the Kafka API or the Admin API is enough to identify a cluster. A registry may not be, so it comes
     last.
     """
-    rank = {each: _rank(settings.values[each.key].source) for each in (KAFKA, ADMIN, REGISTRY)}
+    rank = {each: _rank(settings.values[each.key].source) for each in APIS}
+    for each in (KAFKA, ADMIN) if settings.has_profile_flag else ():
+        value = settings.values[each.key]
+        if value.source.startswith(VARIABLES) and not value.shadows:  # it only fills a gap of the profile
+            rank[each] = _rank("profile ") + 1
     first = min(KAFKA, ADMIN, key=rank.__getitem__)
     apis = [first] if rank[first] < rank[api] else []
     if rank[REGISTRY] < min(rank[first], rank[api]):

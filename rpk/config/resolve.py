@@ -1,12 +1,15 @@
 """Resolves each setting from its sources, in this order of precedence:
 
 flag and -X > RPK_* variables > project file > profile > rpk section of the node file > the local broker > default
+
+A profile that the user names outranks the project file. `rpk.config.target` has the rules that span several settings.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from rpk.config import target
 from rpk.config.keys import BY_NAME, KEYS, Key, suggestion
 from rpk.config.settings import Settings, Value
 from rpk.out.errors import ConfigError, NotFound, UsageError
@@ -31,10 +34,12 @@ def resolve(
     profile = local_cluster = node_source = ""
     named = options.profile or environment.get("RPK_PROFILE")
     path = options.config or paths.rpk_yaml(environment)
+    is_compatible = environment.get("RPK_COMPAT") == "rpk"
+    stored: list[Layer] = []
+    if options.ignore_profile and options.profile and not is_compatible:
+        raise UsageError("--profile cannot be combined with --ignore-profile", hint="omit one of them")
     if not options.ignore_profile:
         project = rpk_yaml.load_project(paths.project_file(), warn)
-        if project is not None:
-            layers.append(project)
         node_path = None if options.config else paths.redpanda_yaml(environment)
         files = rpk_yaml.load(path, warn, required=options.config is not None)
         if files.is_node_file:
@@ -43,7 +48,9 @@ def resolve(
         if selected:
             layer = files.profile_layer(selected)
             if layer is not None:
-                layers.append(layer)
+                stored.append(layer)
+                if named and project is not None:
+                    project = project[0], target.beside_named_profile(project[1], layer[1])
                 profile = selected
                 local_cluster = files.local_cluster(profile, paths.default_local_cluster(environment))
             elif named:
@@ -55,18 +62,23 @@ def resolve(
                     hint="select another with rpk profile use NAME, or run rpk profile clear",
                     name="PROFILE_NOT_FOUND",
                 )
-        layers.append(files.globals_layer())
+        layers += [project] if project is not None else []
+        stored.append(files.globals_layer())
         if node_path is not None and (not profile or options.config):
-            others = {name: text for _, layer in layers for name, text in layer.items()}
+            others = {name: text for _, layer in (*layers, *stored) for name, text in layer.items()}
             node_source, node = rpk_yaml.node_layer(node_path, warn, required=options.config is not None)
-            layers.append((node_source, node))
+            stored.append((node_source, node))
             if node:
                 from rpk.config import host_access
 
-                layers.append((host_access.SOURCE, host_access.host_values(node_path, node, others)))
-    settings = Settings(merge(layers), profile=profile, path=path)
-    settings.is_profile_named = bool(profile and named)
+                stored.append((host_access.SOURCE, host_access.host_values(node_path, node, others)))
+    settings = Settings(merge([*layers, *stored]), profile=profile, path=path)
     settings.local_cluster, settings.node_source = local_cluster, node_source
+    settings.has_profile_flag = bool(profile and options.profile) and not is_compatible
+    if settings.has_profile_flag:
+        target.refuse_conflicting_variables(settings, stored[0][1])
+    target.confine_passwords(settings, dict(stored))
+    target.inherit_tls(settings)
     return settings
 
 
@@ -89,8 +101,8 @@ def resolve_profile(
     if layer is None:
         raise unknown_profile(name, files.names(), files.path)
     settings = Settings(merge([layer, files.globals_layer()]), profile=name, path=path)
-    settings.is_profile_named = True
     settings.local_cluster = files.local_cluster(name, paths.default_local_cluster(environment))
+    target.inherit_tls(settings)
     return settings
 
 

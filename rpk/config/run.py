@@ -103,6 +103,11 @@ class Run:
     def settings(self, settings: Settings) -> None:
         self._settings = settings
 
+    @property
+    def has_settings(self) -> bool:
+        """Whether the settings have been resolved."""
+        return self._settings is not None
+
     def debug(self, text: str | Callable[[], str]) -> None:
         """Log a line to stderr if `-v` is set."""
         if self.options.verbose:

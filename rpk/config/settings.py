@@ -33,6 +33,8 @@ class Value(NamedTuple):
     text: str
     source: str
     shadows: tuple[tuple[str, str], ...] = ()
+    withheld_from: tuple[str, ...] = ()
+    """For a password, the keys of the addresses that must not receive it."""
 
 
 class Tls(NamedTuple):
@@ -97,8 +99,8 @@ class Settings:
         """
         self.profile = profile
         self.path = path
-        self.is_profile_named = False
-        """Whether a flag or RPK_PROFILE names the profile, as opposed to `rpk profile use`."""
+        self.has_profile_flag = False
+        """Whether --profile selects the cluster, so that a variable may not select another."""
         self.node_source = ""
         """The source of the values that came from a broker's redpanda.yaml; empty if none was read."""
         self.local_cluster = ""
@@ -152,6 +154,10 @@ class Settings:
     @property
     def sasl(self) -> Sasl | None:
         """Credentials for the Kafka API, None without a user."""
+        is_kerberos = self.text("sasl.mechanism").upper() == GSSAPI
+        return None if self._is_withheld("pass", "brokers") and not is_kerberos else self._sasl()
+
+    def _sasl(self) -> Sasl | None:
         user = self.text("user")
         mechanism = self.text("sasl.mechanism").upper()
         if mechanism == OAUTHBEARER:
@@ -217,15 +223,13 @@ class Settings:
     @property
     def admin_login(self) -> Sasl | None:
         """Credentials for the Admin API: the user and password, or the token, of the Kafka API."""
-        if self.text("sasl.mechanism").upper() == OAUTHBEARER:
-            return self.sasl
-        return Sasl(self.text("user"), self.text("pass")) if self.text("user") else None
+        return self._http_login("admin.hosts")
 
     @property
     def registry_addresses(self) -> tuple[str, ...]:
         """`host:port` or URLs of the Schema Registry; derived from the brokers' hosts when unset."""
         if self.is_default("registry.hosts"):
-            if not self.is_default("brokers"):
+            if not (self.is_default("brokers") and self.is_default("admin.hosts")):
                 return _derived(self.brokers, REGISTRY_PORT)
             self._no_default("Schema Registry address", "registry.hosts")
         return self._http_addresses("registry", REGISTRY_PORT)
@@ -240,14 +244,15 @@ class Settings:
         """Credentials for the Schema Registry: its own, or else those of the Admin API. An empty registry.user sends none."""
         if not self.is_default("registry.user"):
             user = self.text("registry.user")
-            return Sasl(user, self.text("registry.pass")) if user else None
+            is_sent = user and not self._is_withheld("registry.pass", "registry.hosts")
+            return Sasl(user, self.text("registry.pass")) if is_sent else None
         if self.text("registry.pass"):
             raise ConfigError(
                 "registry.pass is set but registry.user is not",
                 cause=f"set by {self.values['registry.pass'].source}",
                 hint=setting_fix("set the user too: {}, or RPK_REGISTRY_USER", "registry.user=NAME"),
             )
-        return self.admin_login
+        return self._http_login("registry.hosts")
 
     # -- time -----------------------------------------------------------------------------------------------
 
@@ -276,6 +281,16 @@ class Settings:
     def fetch_max_wait_s(self) -> float:
         """The maximum time that a broker waits for records before responding to a fetch."""
         return self.duration_s("globals.fetch_max_wait")
+
+    def _is_withheld(self, password: str, addresses_key: str) -> bool:
+        return addresses_key in self.values[password].withheld_from
+
+    def _http_login(self, addresses_key: str) -> Sasl | None:
+        if self._is_withheld("pass", addresses_key):
+            return None
+        if self.text("sasl.mechanism").upper() == OAUTHBEARER:
+            return self._sasl()
+        return Sasl(self.text("user"), self.text("pass")) if self.text("user") else None
 
     def _tls(self, prefix: str, *, required: bool = False) -> Tls | None:
         files = [self.text(f"{prefix}{name}") for name in ("ca", "cert", "key")]

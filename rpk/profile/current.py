@@ -26,7 +26,8 @@ def command(
     """Show the selected profile.
 
     --explain shows each effective setting (secrets redacted), its source, and the values it overrides. Precedence: -X and
-    flags, RPK_ variables, project file (.rpk.yaml), profile, rpk section of redpanda.yaml, default.
+    flags, RPK_ variables, project file (.rpk.yaml), profile, rpk section of redpanda.yaml, default. A profile that
+    --profile or RPK_PROFILE names outranks the project file.
     """
     run = current()
     if explain:
