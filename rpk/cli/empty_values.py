@@ -1,15 +1,38 @@
-"""Checks for a value that is given but empty, as from an unset shell variable, in commands that make changes."""
+"""Refuses a value that is given but empty, as from an unset shell variable, in commands that make changes."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from rpk.config.lists import comma_separated
 from rpk.config.parameters import VERBATIM, Filter
 from rpk.config.run import Options
 from rpk.out.errors import UsageError
-from rpk.out.output import Output
+
+OPTIONAL: Mapping[str, str] = {
+    "rpk.benchmark.end_to_end": "--topic --topic-config --metrics-json",
+    "rpk.benchmark.produce": "--topic --topic-config --metrics-json",
+    "rpk.cluster.quotas.alter": "--add --delete",
+    "rpk.console.command": "--public-url",
+    "rpk.container.start": "--set --topic --image --console-image --kafka-ports --admin-ports "
+    "--schema-registry-ports --proxy-ports --rpc-ports",
+    "rpk.debug.bundle": "--output --logs-until --partition --upload-url --cpu-profiler-wait "
+    "--controller-logs-size-limit --namespace --label-selector",
+    "rpk.deploy.bootstrap": "--racks --public-addresses",
+    "rpk.doctor.command": "--topic --since",
+    "rpk.redpanda.config_bootstrap": "--self --ips --advertised-kafka --advertised-rpc",
+    "rpk.redpanda.start": "--seeds --kafka-addr --pandaproxy-addr --schema-registry-addr --rpc-addr "
+    "--advertise-kafka-addr --advertise-pandaproxy-addr --advertise-rpc-addr --advertise-schema-registry-addr "
+    "--set --memory --mode --cpuset --join-token-file --install-dir --reserve-memory --io-properties "
+    "--io-properties-file",
+    "rpk.registry.schema_create": "--type --references --metadata-properties",
+    "rpk.topic.create": "--topic-config --config",
+    "rpk.topic.produce": "--header",
+    "rpk.wasm.deploy": "--var --compression",
+    "rpk.wasm.init": "--language --name",
+}
+"""By command module, the flags that scripts leave empty to omit them, and whose omission selects nothing more."""
 
 
 class Given(NamedTuple):
@@ -30,45 +53,28 @@ class Given(NamedTuple):
         return bool(texts) and (not comma_separated(texts) or ("" in texts and not self.name.startswith("-")))
 
 
-def check_empty_values(given: Sequence[Given], out: Output, *, deletes: bool, dry_run: bool) -> None:
-    """Raise UsageError if an empty filter widens a real deletion, and otherwise warn once about empty values."""
-    if deletes and (widening := _widening(given)):
-        hint = "check for an unset variable; to match everything, omit the flag"
-        if not dry_run:
-            raise UsageError(f"{_are_empty(widening)}, so nothing was deleted", hint=hint)
-        out.warning(f"{_are_empty(widening)}, so the command is refused without --dry-run; {hint}")
-    elif empty := [each.name for each in given if each.is_empty]:
-        out.warning(
-            f"{_are_empty(empty)} and may be treated as omitted, so the change may differ from the intended one; "
-            "check the result, and look for an unset variable"
-        )
+def refuse_empty_values(module: str, given: Sequence[Given], options: Options) -> None:
+    """Raise UsageError for an empty value whose omission could widen or redirect the command's change.
 
-
-def check_empty_targets(options: Options, out: Output) -> None:
-    """Warn once if a shared flag that selects what is changed is empty. Empty credentials only clear a setting."""
+    Empty credentials among the shared flags only clear a setting.
+    """
     stored = {"--profile": options.profile, "--config": options.config}
     empty = [flag for flag, value in stored.items() if value == ""] + options.empty_targets
-    if empty:
-        out.warning(
-            f"{_are_empty(list(dict.fromkeys(empty)))} and may be treated as omitted, so this may change another "
-            "cluster than intended; check rpk profile current, and look for an unset variable"
+    harmless = {*OPTIONAL.get(module, "").split(), *_narrowed(given)}
+    empty += [each.name for each in given if each.is_empty and each.name not in harmless]
+    if names := list(dict.fromkeys(empty)):
+        raise UsageError(
+            f"{' and '.join(names)} {'is' if len(names) == 1 else 'are'} empty, so nothing was changed",
+            hint="check for an unset variable; give a value, or omit it",
         )
 
 
-def _widening(given: Sequence[Given]) -> list[str]:
-    """Return the empty filters for which no alternative narrows the selection."""
+def _narrowed(given: Sequence[Given]) -> list[str]:
+    """Return the filters for which an alternative narrows the selection."""
     filters = [(each, marker) for each in given for marker in each.markers if isinstance(marker, Filter)]
     narrowed = {
         marker.name
         for each, marker in filters
         if each.value and not each.is_empty and marker.only in ("", str(each.value).lower())
     }
-    return [
-        each.name
-        for each, marker in filters
-        if each.is_empty and not marker.only and marker.name not in narrowed
-    ]
-
-
-def _are_empty(names: Sequence[str]) -> str:
-    return f"{' and '.join(names)} {'is' if len(names) == 1 else 'are'} empty"
+    return [each.name for each, marker in filters if marker.name in narrowed]

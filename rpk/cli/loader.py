@@ -15,7 +15,7 @@ from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
 from rpk.cli import options, usage, words
 from rpk.cli.declare import command_of, option, options_of
-from rpk.cli.empty_values import Given, check_empty_targets, check_empty_values
+from rpk.cli.empty_values import Given, refuse_empty_values
 from rpk.cli.table import GLOBAL_FLAGS, ROOT
 from rpk.config.lists import line_separated
 from rpk.config.parameters import NAMES, VERBATIM
@@ -225,19 +225,16 @@ class Leaf(TyperCommand):
 
             apply_compatibility(run, self.path)
         module = import_module(self.entry.module)
-        is_destructive = getattr(module, "DESTRUCTIVE", False)
-        dry_run = bool(run.options.dry_run or ctx.params.get("dry_run"))
         given = self._given(ctx)
         if (self.makes_changes or not given.keys().isdisjoint(self.changes_with)) and not run.out.compatible:
-            check_empty_values(list(given.values()), run.out, deletes=is_destructive, dry_run=dry_run)
-            check_empty_targets(run.options, run.out)
+            refuse_empty_values(self.entry.module, list(given.values()), run.options)
         if self.entry.deprecated:
             run.out.warning(f'"{self.path}" is deprecated; use "{self.entry.deprecated}"')
         if getattr(module, "LINUX_ONLY", False):
             from rpk.system.platform import require_linux
 
             require_linux(self.path)
-        if is_destructive:
+        if getattr(module, "DESTRUCTIVE", False):
             from rpk.cli.target import announce_target
 
             announce_target(run)

@@ -1,6 +1,6 @@
 """Declaration of flags: `with_flags`, and the markers in an `Annotated` type that say how a value is read.
 
-Without a marker, an empty value causes a warning in a command that changes something, and a list of arguments is split
+Without a marker, an empty value is refused in a command that changes something, and a list of arguments is split
 at line breaks.
 """
 
@@ -20,7 +20,7 @@ NAMES = object()
 
 
 class Filter(NamedTuple):
-    """An empty value matches everything, so a `DESTRUCTIVE` command refuses it.
+    """An empty value matches everything, unless another flag narrows the selection.
 
     Flags with the same `name` are alternatives: while one of them narrows the selection, the others may be empty.
     only: the one value with which this flag is such an alternative.

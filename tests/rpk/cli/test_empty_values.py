@@ -1,8 +1,9 @@
-"""An unset variable never silently widens what a command changes."""
+"""An unset variable never widens what a command changes."""
 
 import pytest
 from typer.core import TyperArgument
 
+from rpk.cli.empty_values import OPTIONAL
 from rpk.cli.loader import LazyGroup
 from rpk.cli.table import ROOT
 from rpk.config.parameters import VERBATIM
@@ -42,8 +43,8 @@ def test_every_command_reads_only_or_declares_its_changes():
     assert readers == READ_ONLY | {"cluster operator", "container run"}
 
 
-def test_no_empty_value_changes_something_silently_unless_declared(parse):
-    quiet, declared, shared = set(), set(), set()
+def test_every_change_refuses_an_empty_value_unless_declared(parse):
+    accepted, declared, shared = set(), set(), set()
     for leaf in leaves(LazyGroup(ROOT, "rpk")):
         if not (leaf.makes_changes or leaf.changes_with):
             continue
@@ -54,17 +55,28 @@ def test_no_empty_value_changes_something_silently_unless_declared(parse):
                 continue
             result = parse(leaf.path.removeprefix("rpk "), *changing, *line_with_empty(leaf, each))
             assert result.status in (0, 2), result.stderr
-            if result.status == 0 and "is empty" not in result.stderr:
-                quiet.add((leaf.path, each.name))
+            if result.status == 0:
+                accepted.add((leaf.path, each.name))
             if each.expose_value:
-                is_declared = VERBATIM in leaf.markers[each.name]
+                optional = OPTIONAL.get(leaf.entry.module, "").split()
+                is_declared = VERBATIM in leaf.markers[each.name] or not set(each.opts).isdisjoint(optional)
             else:
                 is_declared = each.opts[0].replace("admin-api-", "") in CREDENTIALS
-                if result.status == 0:
+                if result.status == 0 or "is empty" in result.stderr:
                     shared.add(each.name)
             if is_declared and (each.expose_value or result.status == 0):
                 declared.add((leaf.path, each.name))
-    assert quiet == declared
+    assert accepted == declared
+
+
+def test_optional_flags_exist():
+    flags = {
+        (leaf.entry.module, flag)
+        for leaf in leaves(LazyGroup(ROOT, "rpk"))
+        for each in leaf.params
+        for flag in each.opts
+    }
+    assert {(module, flag) for module, names in OPTIONAL.items() for flag in names.split()} <= flags
 
 
 @pytest.mark.parametrize("value", ["", " ,", '""'])
@@ -77,14 +89,16 @@ def test_no_empty_value_changes_something_silently_unless_declared(parse):
         "acl delete --allow-principal ann --topic",
         "acl delete --resource topic --resource-name",
         "topic trim-prefix orders -o end -p",
+        "group seek billing --to start --topics",
+        "security acl create --allow-principal ann --topic orders --allow-host",
+        "registry compatibility-level set --level NONE",
     ],
 )
-def test_a_deletion_refuses_an_empty_filter(parse, monkeypatch, line, value):
+def test_a_change_refuses_an_empty_filter(parse, monkeypatch, line, value):
     result = parse(line, value)
     assert (result.status, result.stdout) == (2, "")
-    assert "is empty, so nothing was deleted" in result.stderr
-    planned = parse(line, value, "--dry-run")
-    assert (planned.stdout, planned.stderr.count("refused without --dry-run")) == ("ran", 1)
+    assert "is empty, so nothing was changed" in result.stderr
+    assert parse(line, value, "--dry-run").status == 2
     monkeypatch.setenv("RPK_COMPAT", "rpk")
     assert parse(line, value).stdout == "ran"
 
@@ -92,10 +106,6 @@ def test_a_deletion_refuses_an_empty_filter(parse, monkeypatch, line, value):
 @pytest.mark.parametrize(
     "line",
     [
-        "group seek billing --to start --topics",
-        "security acl create --group= --allow-host",
-        "security acl delete --topic orders --group",
-        "security acl delete --resource cluster --resource-name",
         "topic delete orders --profile",
         "topic alter-config orders --set a=1 --profile",
         "topic create orders --brokers",
@@ -105,11 +115,12 @@ def test_a_deletion_refuses_an_empty_filter(parse, monkeypatch, line, value):
         "registry mode set --mode READONLY orders-value",
         "cluster config force-reset name --cache-file",
         "redpanda tune all --dry-run --nic",
+        "redpanda tune all --dry-run --root",
     ],
 )
-def test_other_changes_warn_once(parse, line):
+def test_other_empty_values_are_refused(parse, line):
     result = parse(line, "")
-    assert (result.stdout, result.stderr.count("treated as omitted")) == ("ran", 1)
+    assert (result.status, result.stdout, result.stderr.count("is empty")) == (2, "", 1)
 
 
 @pytest.mark.parametrize(
@@ -119,6 +130,10 @@ def test_other_changes_warn_once(parse, line):
         "cluster config force-reset name",
         "security acl delete --allow-principal ann, --allow-principal=",
         "security acl list --allow-principal=",
+        "security acl create --allow-principal ann --topic orders --group=",
+        "security acl delete --resource cluster --resource-name=",
+        "redpanda config bootstrap --self 10.0.0.1 --ips=",
+        "redpanda start --seeds= --advertise-kafka-addr=",
         "topic produce orders --key= --output-format=",
         "topic consume orders --translate= --profile=",
         "topic consume orders -g billing --rack= --format=",
@@ -131,5 +146,6 @@ def test_correct_uses_are_quiet(parse, line):
 
 
 @pytest.mark.parametrize("line", ["topic create orders -X brokers=", "--profile= topic create orders"])
-def test_an_empty_target_warns_wherever_it_is_given(parse, line):
-    assert parse(line).stderr.count("may change another cluster") == 1
+def test_an_empty_target_is_refused_wherever_it_is_given(parse, line):
+    result = parse(line)
+    assert (result.status, result.stderr.count("is empty")) == (2, 1)

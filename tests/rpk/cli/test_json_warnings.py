@@ -13,7 +13,7 @@ from rpk.out.errors import NotFound
 from rpk.out.output import ItemResult, Output
 from tests.support.waiting import wait_until
 
-LINE = ("topic", "delete", "orders", "--profile", "", "--format", "json")
+LINE = ("status", "--format", "json")
 
 
 class Terminal(io.StringIO):
@@ -41,13 +41,13 @@ def end_with(monkeypatch, error):
 def test_the_error_carries_the_warnings(invoke, monkeypatch):
     end_with(monkeypatch, NotFound("no such topic"))
     (warning,) = json.loads(invoke(*LINE).stderr)["warnings"]
-    assert warning.startswith("--profile is empty")
+    assert warning.startswith('"rpk status" is deprecated')
 
 
 @pytest.mark.parametrize("error", [None, KeyboardInterrupt()])
 def test_any_other_end_prints_them(invoke, monkeypatch, error):
     end_with(monkeypatch, error)
-    assert invoke(*LINE).stderr.count("warning: --profile is empty") == 1
+    assert invoke(*LINE).stderr.count('warning: "rpk status" is deprecated') == 1
 
 
 def test_a_warning_precedes_a_prompt():
