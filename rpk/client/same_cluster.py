@@ -57,7 +57,7 @@ def require_same_cluster(run: Run, api: Api, *, other_login: bool = False) -> No
     if settings.local_cluster:
         from rpk.client.stopped_cluster import check_profile
 
-        check_profile(run, api)
+        check_profile(settings, api)
     verified = _verified.setdefault(settings, set())
     overridden = [each for each in overriding(settings, api) if not _selects_from_source(settings, each, api)]
     if not overridden or api in verified:

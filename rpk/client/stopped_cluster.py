@@ -17,13 +17,13 @@ from rpk.out.errors import ConfigError
 from rpk.system import paths
 
 if TYPE_CHECKING:
-    from rpk.config.run import Run
     from rpk.config.settings import Settings
 
 _HOST = "127.0.0.1"
 _PORT_FIELDS = {KAFKA: "kafka", ADMIN: "admin", REGISTRY: "schema_registry"}
 
-_reported: WeakSet[Settings] = WeakSet()
+_recognized: WeakSet[Settings] = WeakSet()
+"""The settings whose cluster has reported its ID, so that a command probes only once."""
 
 
 class TakenAddress(NamedTuple):
@@ -34,26 +34,16 @@ class TakenAddress(NamedTuple):
     hint: str
 
 
-def check_profile(run: Run, api: Api) -> None:
-    """Warn once if the profile's address of `api` was taken. Raises ConfigError for a deletion through a named profile."""
-    settings = run.settings
-    if settings in _reported or (taken := taken_address(settings, api)) is None:
-        return
-    if run.deletes and settings.is_profile_named:
+def check_profile(settings: Settings, api: Api) -> None:
+    """Raise ConfigError if the profile's address of `api` was taken. A read would get wrong results and send the password."""
+    if taken := taken_address(settings, api):
         raise ConfigError(taken.problem, cause=taken.cause, hint=taken.hint, name="LOCAL_CLUSTER_STOPPED")
-    mark_reported(settings)
-    run.out.warning(f"{taken.problem}, and {taken.cause}; {taken.hint}")
-
-
-def mark_reported(settings: Settings) -> None:
-    """Suppress further warnings for these settings."""
-    _reported.add(settings)
 
 
 def taken_address(settings: Settings, api: Api) -> TakenAddress | None:
     """Describe the first address of `api` that accepts connections although the profile's local cluster is stopped."""
     sources = {settings.values[each.key].source for each in (KAFKA, ADMIN, api)} - {"default"}
-    if not settings.local_cluster or sources != {f"profile {settings.profile}"}:
+    if not settings.local_cluster or settings in _recognized or sources != {f"profile {settings.profile}"}:
         return None
     ports, cluster_id = _ports_to_probe(settings.local_cluster, api)
     if not ports:
@@ -63,14 +53,14 @@ def taken_address(settings: Settings, api: Api) -> TakenAddress | None:
     for host, port, _ in sorted(endpoints(settings, api)):
         if host == "localhost" and port in ports and is_listening(_HOST, port):
             if reports_id(settings, api, cluster_id):
-                mark_reported(settings)  # one probe for each command
+                _recognized.add(settings)
                 return None
             name = paths.local_cluster_name(settings.local_cluster)
             return TakenAddress(
                 f"the local cluster of profile {settings.profile} is stopped",
                 f"another cluster or program responded at {_HOST}:{port}",
                 f"start it with rpk container start{f' --name {name}' if name else ''}, or select the other "
-                f"cluster with its own profile or -X {api.key}={_HOST}:{port}",
+                f"cluster with its own profile, with -X {api.key}={_HOST}:{port}, or with rpk profile clear",
             )
     return None
 

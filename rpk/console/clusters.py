@@ -46,7 +46,9 @@ class Cluster:
             if login.mechanism == OAUTHBEARER:  # always literal: a visitor must not name a file of this host
                 own["pass"] = "token:" + login.password.removeprefix("token:")
             values |= {name: Value(text, "the console login") for name, text in own.items()}
-        return Settings(values, profile=self.settings.profile)
+        settings = Settings(values, profile=self.settings.profile)
+        settings.local_cluster = self.settings.local_cluster
+        return settings
 
 
 class Clusters:

@@ -94,18 +94,19 @@ def follow_ports(before: Cluster, after: Cluster, environment: Mapping[str, str]
 def remove(directory: str, cluster: Cluster | None, environment: Mapping[str, str]) -> str:
     """Delete a purged cluster's profiles and the certificate authority that `rpk security enable` created for it.
 
-    If one of them was selected, selects the previous profile and returns its name.
+    If one of them was selected, none is selected afterwards, so that a later command for this cluster cannot change
+    another. Returns the profile that was selected before it, if any.
     `cluster` is None if its file was missing or corrupt.
     """
     if not _removable(directory, cluster, load(environment)):
         return ""
     with _editing(environment) as file:
-        before = file.current_profile
+        previous = ""
         removed = _removable(directory, cluster, file)
         file.data["profiles"] = [profile for profile in file.profiles if profile not in removed]
         if file.current_profile in [profile["name"] for profile in removed]:
             previous = str(file.data.get("previous_profile") or "")
-            file.data["current_profile"] = previous if file.profile(previous) is not None else ""
+            file.data["current_profile"] = ""
         file.save()
     owners = [_owner(profile) for profile in removed]
     others = [
@@ -115,7 +116,7 @@ def remove(directory: str, cluster: Cluster | None, environment: Mapping[str, st
     for path in _ca_directories(removed, file.path) - _ca_directories(others, file.path):
         if os.path.dirname(path) == journals:
             shutil.rmtree(path, ignore_errors=True)
-    return "" if file.current_profile == before else file.current_profile
+    return previous if file.profile(previous) is not None else ""
 
 
 def _removable(directory: str, cluster: Cluster | None, file: RpkYaml) -> list[Profile]:

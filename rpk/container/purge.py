@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 
 from rpk.config.run import Run, current
 from rpk.container import cluster as clusters
@@ -25,7 +26,7 @@ DRY_RUN = True
 def command(name: selection.Name = DEFAULT_NAME) -> None:
     """Stop and delete the local cluster.
 
-    Removes the cluster's profile and, if it was selected, selects the previous one. On a terminal, asks first if
+    Removes the cluster's profile and, if it was selected, leaves none selected. On a terminal, asks first if
     another cluster's profile is selected. Other local clusters are not affected. Exits 0 if the cluster does not exist.
     """
     run = current()
@@ -68,8 +69,9 @@ def command(name: selection.Name = DEFAULT_NAME) -> None:
         elif os.path.isdir(home):
             deletion.delete(home)
         try:
-            if selected := local_profile.remove(home, cluster, run.environment):
-                run.out.warning(f"profile {selected} is selected again: further commands use its cluster")
+            if previous := local_profile.remove(home, cluster, run.environment):
+                use = shlex.join(["rpk", "profile", "use", previous])
+                run.out.notice(f"no profile is selected now; to return to the previous one, run {use}")
         except RpkError as error:  # the data is already deleted, so only warn
             cause = f": {error.cause}" if error.cause else ""
             profile = (cluster and cluster.profile) or next(Cluster(directory=home).resource_names())

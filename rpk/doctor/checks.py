@@ -12,7 +12,7 @@ from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.members import Member, members
 from rpk.client.same_cluster import OtherCluster
-from rpk.client.stopped_cluster import mark_reported, taken_address
+from rpk.client.stopped_cluster import taken_address
 from rpk.client.traffic import fetch_traffic
 from rpk.cluster.health.causes import fold, warnings_of
 from rpk.cluster.health.cluster_checks import NAMED_MAX, PartitionNamer, cluster_findings, name_partitions
@@ -101,7 +101,8 @@ def diagnose(
         _ = settings.brokers, settings.admin_addresses, settings.kafka_tls, settings.admin_tls, settings.sasl
     except RpkError as error:
         return [finding_of(error, "settings")]
-    stopped = _stopped_local_cluster(settings)
+    if taken := taken_address(settings, KAFKA) or taken_address(settings, ADMIN):
+        return [Finding("settings", FATAL, *taken)]
     probes = probe(clients, topics)
     uses_admin = not settings.is_default("admin.hosts")
     other = _other_cluster(clients) if probes.views else None
@@ -120,7 +121,6 @@ def diagnose(
     ):  # the cluster's own certificate findings are more specific
         from_kafka = [each for each in from_kafka if (each.area, each.severity) != ("tls", WARNING)]
     findings = [
-        *stopped,
         *brokers.findings(),
         *from_admin,
         *from_kafka,
@@ -129,15 +129,6 @@ def diagnose(
         *_unchecked_hosts(probes, is_host_checked=is_host_checked),
     ]
     return ranked(fold(merge_shards(findings, Hosts.from_overview(overview or {}))))
-
-
-def _stopped_local_cluster(settings: Settings) -> list[Finding]:
-    """Report that the profile's local cluster is stopped, if something else has its ports."""
-    taken = taken_address(settings, KAFKA) or taken_address(settings, ADMIN)
-    if taken is None:
-        return []
-    mark_reported(settings)
-    return [Finding("settings", FATAL if settings.is_profile_named else WARNING, *taken)]
 
 
 def _other_cluster(clients: Clients) -> OtherCluster | None:

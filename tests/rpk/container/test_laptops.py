@@ -82,7 +82,7 @@ def test_start_and_purge_say_what_they_do(laptop):
         assert b"(profile rpk-container)" in screen.read(4096)
         screen.write(b"n\n")
         laptop("container", "purge", "--profile", "production", status=1, **streams)
-    assert "profile production is selected again" in laptop("container", "purge")
+    assert "rpk profile use production" in laptop("container", "purge")
 
 
 @pytest.mark.soak

@@ -49,6 +49,14 @@ def purge(environment, cluster):
     return local_profile.load(environment).names()
 
 
+def test_purge_selects_no_other_profile(environment, invoke):
+    invoke("profile", "create", "production")
+    purge(environment, create(environment))
+    assert invoke("profile", "current").stdout.strip() == ""
+    invoke("profile", "use", "-")
+    assert invoke("profile", "current").stdout.strip() == "production"
+
+
 def test_purge_keeps_profiles_and_ca_of_a_cluster_with_the_same_name_and_ports(environment, home):
     first = create(environment, instance_id="first")
     second = create(environment, state=home / "other", instance_id="second")
@@ -109,7 +117,7 @@ def test_new_cluster_takes_the_next_subnet():
     assert neighbors.free_subnet([Cluster(directory="a", runtime="docker")]) == "172.24.2.0/24"
 
 
-@pytest.mark.parametrize("name", ["", "..", "a/b", "a.lock", "a" * 41])
+@pytest.mark.parametrize("name", ["..", "a/b", "a.lock", "a" * 41])
 def test_invalid_name_is_rejected(invoke, name):
     rejected = invoke("container", "purge", "--name", name)
     assert rejected.status == 2

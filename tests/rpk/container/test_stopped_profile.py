@@ -7,9 +7,16 @@ from pathlib import Path
 
 import pytest
 
+from rpk.client.stopped_cluster import check_profile
+from rpk.config.address_sources import KAFKA
+from rpk.config.resolve import resolve
+from rpk.config.run import Options
+from rpk.config.settings import Sasl
+from rpk.console import clusters as console
 from rpk.container import cluster as clusters
 from rpk.container import local_profile
 from rpk.container.cluster import Cluster, Node, Ports
+from rpk.out.errors import ConfigError
 from rpk.system.process import identify
 from tests.support.brokers.local_cluster import LocalCluster
 from tests.support.fakes.kafka import FakeBroker
@@ -38,6 +45,20 @@ def test_deletion_through_a_named_profile_is_refused(invoke, stopped, monkeypatc
     assert f"error: {STOPPED}" in invoke("group", "delete", "billing").stderr
 
 
+@pytest.mark.parametrize(
+    "line", ["topic delete orders", "topic create orders", "topic list", "topic produce t"]
+)
+def test_the_selected_profile_is_refused_too(invoke, stopped, line):
+    result = invoke(*line.split())
+    assert (result.status, result.stderr.count(f"error: {STOPPED}")) == (2, 1)
+
+
+def test_a_console_login_keeps_the_guard(stopped):
+    offered = console.Cluster("local", resolve(Options(), os.environ), ())
+    with pytest.raises(ConfigError, match=STOPPED):
+        check_profile(offered.settings_for(Sasl("ann", "secret")), KAFKA)
+
+
 def test_profile_of_an_earlier_release_is_checked(invoke, stopped):
     file = local_profile.load(os.environ)
     del file.profiles[0]["container_cluster"]
@@ -48,7 +69,7 @@ def test_profile_of_an_earlier_release_is_checked(invoke, stopped):
 def test_reused_pid_does_not_count_as_running(invoke, stopped):
     stopped.with_node(replace(stopped.nodes[0], pid=os.getpid(), started=-1, wanted=True)).save()
     result = invoke("topic", "list", *NAMED)
-    assert (result.status, result.stderr.count(f"warning: {STOPPED}")) == (0, 1)
+    assert (result.status, result.stderr.count(f"error: {STOPPED}")) == (2, 1)
 
 
 @pytest.mark.integration
@@ -103,11 +124,11 @@ def test_corrupt_state_file_does_not_break_the_profile(invoke, stopped, text):
     assert (result.status, "warning" in result.stderr) == (0, False)
 
 
-@pytest.mark.parametrize(("flags", "severity"), [((), "warning"), (NAMED, "fatal")])
-def test_doctor_reports_the_stopped_cluster(invoke, stopped, flags, severity):
+@pytest.mark.parametrize("flags", [(), NAMED])
+def test_doctor_reports_the_stopped_cluster(invoke, stopped, flags):
     result = invoke("doctor", "--format", "json", "--timeout", "1s", *flags)
     findings = json.loads(result.stdout)["findings"]
-    assert [each["severity"] for each in findings if each["finding"] == STOPPED] == [severity]
+    assert [each["severity"] for each in findings if each["finding"] == STOPPED] == ["fatal"]
 
 
 def test_no_other_cluster_is_claimed_if_nothing_listens(invoke):
@@ -118,18 +139,18 @@ def test_no_other_cluster_is_claimed_if_nothing_listens(invoke):
 
 @pytest.mark.integration
 @pytest.mark.usefixtures("forked_commands")
-def test_only_the_deletion_through_the_named_profile_is_withheld(invoke, tmp_path_factory):
+def test_only_an_explicit_address_reaches_the_other_cluster(invoke, tmp_path_factory):
     other = LocalCluster(tmp_path_factory.mktemp("other"))
     try:
         address = other.start(1).addresses(0)
         other.rpk("topic", "create", "named", "selected", "explicit")
         create(int(address.rpartition(":")[2]))
         assert invoke("topic", "delete", "named", *NAMED).status != 0
-        assert invoke("topic", "delete", "selected").stderr.count(f"warning: {STOPPED}") == 1
+        assert invoke("topic", "delete", "selected").stderr.count(f"error: {STOPPED}") == 1
         assert invoke("topic", "delete", "explicit", *NAMED, "-X", f"brokers={address}").stderr == ""
         seek = invoke("group", "seek", "g", "--to", "end", "--topics", "named", "--allow-new-topics", *NAMED)
-        assert (seek.status, seek.stderr.count(f"warning: {STOPPED}")) == (0, 1)
-        assert [row["name"] for row in other.json("topic", "list")] == ["named"]
+        assert (seek.status, seek.stderr.count(f"error: {STOPPED}")) == (2, 1)
+        assert [row["name"] for row in other.json("topic", "list")] == ["named", "selected"]
     finally:
         other.purge()
 
