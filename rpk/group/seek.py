@@ -12,6 +12,7 @@ from rpk.client.kafka.client import connect
 from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP
 from rpk.client.kafka.leaders import find_leaders, missing_partitions
 from rpk.client.kafka.model import EARLIEST, LATEST
+from rpk.config.future_time import future_time_error
 from rpk.config.lists import comma_separated
 from rpk.config.moments import POSITION_SYNONYMS, parse_time
 from rpk.config.row_file import partition_offsets
@@ -23,6 +24,7 @@ from rpk.out.errors import (
     NotFound,
     OperationFailed,
     RpkError,
+    TransientError,
     UsageError,
     result_or_raise,
 )
@@ -30,7 +32,7 @@ from rpk.out.output import ITEM_FIELDS, ItemResult
 from rpk.out.tables import ADDED, REMOVED, Column
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
 
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.groups import Committed
@@ -103,8 +105,9 @@ def command(
     """Reset the committed offsets of an empty group.
 
     A group with members is rejected, because its consumers would overwrite the new offsets. A time selects the
-    first record written at or after it, or the end of the partition if there is no such record. An offset
-    outside its partition is replaced by the start or the end, with a warning, unless the partition has never had records.
+    first record written at or after it, or the end of the partition if there is no such record. A time in the
+    future is refused, and so is an offset past the end, unless the partition has never had records. An offset
+    before the start is replaced by the start, with a warning.
     """
     run = current()
     if sum(each is not None for each in (to, to_group, to_file, to_offset, shift_by)) != 1:
@@ -112,7 +115,7 @@ def command(
             "specify exactly one of --to, --to-group, --to-file, --to-offset and --shift-by",
             hint="for example: --to start, or else --to-offset orders/0=42",
         )
-    timestamp = None if to is None else timestamp_of(to)
+    timestamp = None if to is None else timestamp_of(to, allow_future=run.out.compatible)
     given = dict(map(_partition_offset, comma_separated(to_offset) or to_offset)) if to_offset else {}
     selection = list(dict.fromkeys(parse_selection("--topics", topics or ())))
     whole = [topic for topic, index in selection if index is None]
@@ -139,7 +142,7 @@ def command(
         elif shift_by is not None:
             _require_commits(group, committed, whole, partitions)
             shifted = selected({key: each.offset + shift_by for key, each in committed.items()})
-            targets = _clamped(run, client, shifted, allow_unwritten=False)
+            targets = _checked(run, client, committed, shifted, is_shift=True)
             _warn_of_empty_shifts(run, committed, targets)
             client.renew(run.timeout_s())
         else:
@@ -150,7 +153,7 @@ def command(
             )
             targets = selected(offsets)
             refuse_new_topics(group, committed, targets, allow_new=allow_new_topics)
-            targets = _clamped(run, client, targets, allow_unwritten=True)
+            targets = _checked(run, client, committed, targets, is_shift=False)
         if not targets:
             if timestamp is None and shift_by is None:
                 source = "--to-offset" if given else to_file if to_file is not None else f"group {to_group}"
@@ -194,16 +197,55 @@ def _warn_of_empty_shifts(
         )
 
 
-def _clamped(
-    run: Run, client: KafkaClient, targets: dict[TopicPartition, int], *, allow_unwritten: bool
+def _checked(
+    run: Run,
+    client: KafkaClient,
+    committed: dict[TopicPartition, Committed],
+    targets: dict[TopicPartition, int],
+    *,
+    is_shift: bool,
 ) -> dict[TopicPartition, int]:
-    """Replace each offset outside its partition by the nearest valid one, with a warning."""
+    """Return the offsets to commit. Raises RpkError for one that is, or may be, past the end of its partition."""
     valid = {key: min(max(offset, 0), OFFSET_MAX) for key, offset in targets.items()}
-    for key, (nearest, error) in out_of_range(client, targets, allow_unwritten=allow_unwritten).items():
-        run.out.warning(f"{error.message}; using {nearest}, because {error.cause}")
-        valid[key] = nearest
+    prior = {key: each.offset for key, each in committed.items()}
+    replaced = []
+    for key, bounds in _bounds(client, targets).items():
+        if isinstance(bounds, RpkError):
+            # A commit needs only the group's coordinator, so a rewind works without the partition's leader.
+            if bounds.retryable and valid[key] > max(prior.get(key, 0), 0) and not run.out.compatible:
+                raise TransientError(
+                    f"cannot check offset {targets[key]} against the end of {position(key)}",
+                    cause=bounds.message,
+                    hint="try again when the partition is available, or select the others with --topics",
+                    name=bounds.name,
+                )
+            continue
+        if bounds == (0, 0) and not is_shift:
+            continue  # a restore may load the records after the offsets
+        if (error := range_error(key, targets[key], bounds)) is None:
+            continue
+        start, end = bounds
+        is_caught_up = is_shift and prior[key] == end
+        if targets[key] > end and not (is_caught_up or run.out.compatible):
+            raise error
+        valid[key] = min(max(targets[key], start), end)
+        replaced.append(f"{error.message}; using {valid[key]}")
+    for message in replaced:
+        run.out.warning(message)
     client.renew(run.timeout_s())  # the check may have waited for a dead broker
     return valid
+
+
+def _bounds(
+    client: KafkaClient, keys: Collection[TopicPartition]
+) -> dict[TopicPartition, tuple[int, int] | RpkError]:
+    """Return each partition's start and end offset, or its error, without waiting for an election."""
+    if not keys:
+        return {}
+    leaders = find_leaders(client, keys)
+    led = [key for group in leaders.grouped.values() for key in group]
+    bounds = {**leaders.errors, **(client.offsets.bounds(led) if led else {})}
+    return {key: bounds[key] for key in sorted(bounds)}
 
 
 def _partition_offset(text: str) -> tuple[TopicPartition, int]:
@@ -213,29 +255,17 @@ def _partition_offset(text: str) -> tuple[TopicPartition, int]:
     return (match[1], int(match[2])), int(match[3])
 
 
-def out_of_range(
-    client: KafkaClient, targets: dict[TopicPartition, int], *, allow_unwritten: bool = False
-) -> dict[TopicPartition, tuple[int, RpkError]]:
-    """Return the nearest valid offset, and the reason, for each target that is outside its partition.
-
-    A partition that is missing or unavailable is not checked: a commit needs only the group's coordinator.
-    allow_unwritten: nor is one that has never had records, because a restore may load them after the offsets.
-    """
-    outside: dict[TopicPartition, tuple[int, RpkError]] = {}
-    led = [key for keys in find_leaders(client, targets).grouped.values() for key in keys] if targets else []
-    for key, bounds in sorted(client.offsets.bounds(led).items()) if led else ():
-        if isinstance(bounds, RpkError) or (allow_unwritten and bounds == (0, 0)):
-            continue
-        (start, end), offset = bounds, targets[key]
-        if not start <= offset <= end:
-            error = UsageError(
-                f"offset {offset} is outside {position(key)}",
-                cause="consumers would ignore it and start according to auto.offset.reset",
-                hint=f"use an offset from {start} to {end}",
-                name="OFFSET_OUT_OF_RANGE",
-            )
-            outside[key] = min(max(offset, start), end), error
-    return outside
+def range_error(key: TopicPartition, offset: int, bounds: tuple[int, int]) -> UsageError | None:
+    """Return the error if the offset is outside `bounds`, the partition's start and end offset."""
+    start, end = bounds
+    if start <= offset <= end:
+        return None
+    return UsageError(
+        f"offset {offset} is {'past the end' if offset > end else 'before the start'} of {position(key)}",
+        cause="consumers would ignore it and start according to auto.offset.reset",
+        hint=f"use an offset from {start} to {end}",
+        name="OFFSET_OUT_OF_RANGE",
+    )
 
 
 def report(
@@ -297,15 +327,24 @@ def check_empty(client: KafkaClient, group: str) -> bool:
     return described.error is None and described.state != "Dead"
 
 
-def timestamp_of(to: str) -> int:
+def timestamp_of(to: str, *, allow_future: bool = False) -> int:
     """Parse `--to` into EARLIEST, LATEST or a time in milliseconds. Raises UsageError."""
     if to in ("start", "end"):
         return EARLIEST if to == "start" else LATEST
     if to in POSITION_SYNONYMS:
         position = POSITION_SYNONYMS[to]
         raise UsageError(f"--to {to}: use {position} instead of {to}", hint=f"use --to {position}")
+    now_ms = int(time.time() * 1000)
+    time_ms = _time_ms(to, now_ms)
+    error = future_time_error("--to", to, time_ms, now_ms, effect="skip every unread record")
+    if error and not allow_future:
+        raise error
+    return time_ms
+
+
+def _time_ms(to: str, now_ms: int) -> int:
     if to.startswith("@") or to[4:5] == "-":  # a date needs no @
-        return max(parse_time(to, int(time.time() * 1000), option_name="--to"), 0)
+        return max(parse_time(to, now_ms, option_name="--to"), 0)
     if not to.isdecimal() or len(to) not in DIGITS_TO_MS:
         raise UsageError(
             f"--to {to}: expected start, end or a time",

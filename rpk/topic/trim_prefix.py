@@ -11,8 +11,8 @@ from rpk.client.kafka.client import KafkaClient, connect
 from rpk.client.kafka.configs import TOPIC
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
+from rpk.config.future_time import future_time_error
 from rpk.config.lists import comma_separated
-from rpk.config.moments import parse_time_prefix
 from rpk.config.parameters import Filter
 from rpk.config.row_file import partition_offsets
 from rpk.config.run import current
@@ -91,6 +91,7 @@ def command(
             run.out.preview(results_table(PLAN, results(before, plan)))
             if not run.out.confirm("Delete the records before these offsets?", flag="--no-confirm"):
                 raise OperationFailed("nothing was deleted", name="CANCELED")
+            client.renew(run.timeout_s())  # the prompt may have outlasted the deadline
         responses = client.topics.delete_records(targets)
         _explain_refusals(client, responses)
     after = {key: responses.get(key, missing_response(*key)) for key in before}
@@ -214,27 +215,13 @@ def first_kept(offset: str) -> Position:
         raise UsageError(
             f"--offset {offset}: expected a single offset", hint="use N, end, or a time such as @-1h"
         )
-    if position.kind == "timestamp" and position.number > now_ms:
-        refuse_future(offset)
+    if position.kind == "timestamp" and (
+        error := future_time_error("-o", offset, position.number, now_ms, effect="delete every record")
+    ):
+        if not current().out.compatible:
+            raise error
+        current().out.warning(error.message)
     return position
-
-
-def refuse_future(offset: str) -> None:
-    """Reject a future time, which is usually a missing minus sign or a wrong time zone. With RPK_COMPAT=rpk,
-    only warn.
-    """
-    run = current()
-    message = f"--offset {offset} is in the future and would delete every record"
-    if run.environment.get("RPK_COMPAT") == "rpk":
-        run.out.warning(message)
-        return
-    moment = parse_time_prefix(offset[1:])
-    past = "@-24h" if moment is None or moment.absolute else f"@-{offset[1:].lstrip('+')}"
-    raise UsageError(
-        message,
-        hint=f"use -o {past} for a time in the past, or -o end to delete every record (with RPK_COMPAT=rpk this is a warning)",
-        name="FUTURE_TIME",
-    )
 
 
 def resolve(client: KafkaClient, keys: list[TopicPartition], position: Position) -> dict[TopicPartition, int]:

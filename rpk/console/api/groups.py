@@ -28,7 +28,7 @@ from rpk.console.call import (
 from rpk.group import diagnosis
 from rpk.group.lag import PartitionLag, lags, lags_of, position, readers_of
 from rpk.group.offset_delete import predict_errors
-from rpk.group.seek import check_empty, offsets_at, offsets_by_time, out_of_range, timestamp_of
+from rpk.group.seek import check_empty, offsets_at, offsets_by_time, range_error, timestamp_of
 from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError, result_or_raise
 
 SAMPLING_S = 6.0
@@ -362,8 +362,8 @@ def _partition_target(
     if offset is None:
         at_time = offsets_at(client, [key], timestamp)[key]
         return offsets_at(client, [key], LATEST)[key] if at_time < 0 else at_time
-    if outside := out_of_range(client, {key: int(offset)}):
-        raise outside[key][1]
+    if error := range_error(key, int(offset), result_or_raise(client.offsets.bounds([key])[key])):
+        raise error
     return int(offset)
 
 

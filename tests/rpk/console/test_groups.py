@@ -124,6 +124,7 @@ def test_one_partition_skips_a_record_and_the_command_does_the_same(console, bro
     assert committed(console, "stuck") == {(topic, 0): "1", (topic, 1): "5"}
     for params, message in [
         ({"offset": "6"}, "from 0 to 5"),
+        ({"to": "@2h"}, "in the future"),
         ({"offset": "0", "partition": 2}, "no partition poison/2"),
         ({"offset": "0", "partition": None}, "one partition"),
         ({"offset": "0", "topic": ""}, "has no topic"),

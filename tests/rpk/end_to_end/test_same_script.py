@@ -257,7 +257,8 @@ def seek(rpk):
     assert (moved[0]["name"], moved[0]["prior_offset"], moved[0]["current_offset"]) == ("orders/0", 25, 100)
     for at in ("1000000000", "1000000000000", "1000000000000000000"):
         assert rpk.json("group", "seek", "billing", "--to", at)[0]["current_offset"] == 25
-    assert rpk.json("group", "seek", "billing", "--to", "9999999999")[0]["current_offset"] == 100
+    rpk("group", "seek", "billing", "--to", "9999999999", status=2)
+    assert rpk.json("group", "seek", "billing", "--to", int(time.time()) + 60)[0]["current_offset"] == 100
     rpk("group", "seek", "billing", "--to", "12", status=2)
     rpk("group", "seek", "billing", status=2)
     rpk("group", "seek", "billing", "--to", "start", "--to-group", "audit", status=2)

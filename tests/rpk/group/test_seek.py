@@ -20,6 +20,15 @@ def test_valid_times_are_parsed(text, expected):
     assert timestamp_of(text) == expected
 
 
+def test_only_an_absolute_time_has_a_margin_for_clock_skew():
+    now_s = int(time.time())
+    assert timestamp_of(str(now_s + 60)) == (now_s + 60) * 1000
+    for text, hint in (("@30s", "--to @-30s"), (str(now_s + 3600), "--to end"), ("2999-01-01", "--to end")):
+        with pytest.raises(UsageError, match="in the future") as raised:
+            timestamp_of(text)
+        assert hint in raised.value.hint
+
+
 def test_durations_count_from_now():
     hour_ago_ms = time.time() * 1000 - 3_600_000
     assert hour_ago_ms - 1 <= timestamp_of("@-1h") <= time.time() * 1000 - 3_600_000 + 1

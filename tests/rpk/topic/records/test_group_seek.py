@@ -23,13 +23,35 @@ def seek(rpk, name, *arguments):
     return [row["current_offset"] for row in json.loads(result.stdout)], result.stderr
 
 
-def test_an_offset_outside_the_partition_becomes_the_nearest_valid_one(rpk, new_topic):
+def test_a_target_past_the_end_is_refused(rpk, new_topic, invoke, monkeypatch, tmp_path):
+    topic, rows = new_topic(2), tmp_path / "rows"
+    seek(rpk, f"{topic}-ahead", "--to-offset", f"{topic}/0=11")
+    rpk.produce(topic, b"v\n" * 10, "-p", "0")
+    seek(rpk, topic, "--to-offset", f"{topic}/0=1,{topic}/1=0")
+    rows.write_text(f"{topic} 1 0\n{topic} 0 11\n")
+    monkeypatch.setenv("RPK_BROKERS", rpk.environment["RPK_BROKERS"])
+    slips = {
+        "--to": "@1h",
+        "--to-offset": f"{topic}/0=11",
+        "--to-file": rows,
+        "--to-group": f"{topic}-ahead",
+        "--shift-by": "10",
+    }
+    for slip in slips.items():
+        for flags in ((), ("--dry-run",)):
+            result = invoke("group", "seek", topic, *slip, *flags)
+            assert (result.status, result.stdout) == (2, "")
+            assert ("in the future" if slip[0] == "--to" else "past the end") in result.stderr
+    assert seek(rpk, topic, "--shift-by", "0")[0] == [1, 0]
+    monkeypatch.setenv("RPK_COMPAT", "rpk")
+    for slip in slips.items():
+        assert invoke("group", "seek", topic, *slip).status == 0
+
+
+def test_an_offset_before_the_start_becomes_the_start(rpk, new_topic):
     topic = new_topic()
     rpk.produce(topic, b"v\n" * 10)
     assert seek(rpk, topic, "--to-offset", f"{topic}/0=10") == ([10], "")
-    offsets, warning = seek(rpk, topic, "--to-offset", f"{topic}/0=50")
-    assert offsets == [10]
-    assert f"offset 50 is outside {topic}/0; using 10" in warning
     seek(rpk, topic, "--to-offset", f"{topic}/0=1")
     rpk("trim-prefix", topic, "-o", "4", "--no-confirm")
     assert seek(rpk, f"{topic}-copy", "--to-group", topic, "--dry-run")[0] == [4]
@@ -61,6 +83,9 @@ def test_a_seek_does_not_wait_for_a_partition_leader(rpk, new_topic, invoke, mon
     monkeypatch.setenv("RPK_BROKERS", rpk.environment["RPK_BROKERS"])
     result = invoke("group", "seek", topic, "--allow-new-topics", "--to-offset", f"{topic}/0=0")
     assert (result.status, result.stderr, len(lookups)) == (0, "", 1)
+    forward = invoke("group", "seek", topic, "--to-offset", f"{topic}/0=5")
+    assert forward.status == 3
+    assert "cannot check offset 5" in forward.stderr
 
 
 def test_shift_moves_the_selected_commits_within_their_partitions(rpk, new_topic):
@@ -68,15 +93,16 @@ def test_shift_moves_the_selected_commits_within_their_partitions(rpk, new_topic
     rpk.produce(topic, b"0 v\n1 v\n2 v\n" * 10, "-f", r"%p %v\n")
     seek(rpk, topic, "--to-offset", f"{topic}/0=3,{topic}/1=7")
     assert seek(rpk, topic, "--shift-by", "1", "--topics", f"{topic}:1") == ([8], "")
-    assert seek(rpk, topic, "--shift-by", "5", "--dry-run")[0] == [8, 10]
+    assert seek(rpk, topic, "--shift-by", "2", "--dry-run")[0] == [5, 10]
     offsets, warning = seek(rpk, topic, "--shift-by", "-4", "--topics", topic)
     assert offsets == [0, 4]
-    assert f"offset -1 is outside {topic}/0" in warning
+    assert f"offset -1 is before the start of {topic}/0" in warning
     with pytest.raises(subprocess.CalledProcessError) as raised:
         seek(rpk, topic, "--shift-by", "1", "--topics", f"{topic}:1,2")
     assert f"no committed offset to shift for {topic}/2" in raised.value.stderr
     assert seek(rpk, topic, "--to", "end", "--topics", f"{topic}:0") == ([10], "")
     assert seek(rpk, topic, "--shift-by", "0") == ([10, 4], "")
+    assert seek(rpk, topic, "--shift-by", "1")[0] == [10, 5], "a partition without lag stays at its end"
 
 
 def test_shift_over_a_transaction_marker_warns(rpk, new_topic):
