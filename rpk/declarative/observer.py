@@ -13,7 +13,8 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.acls import EVERY_ACL
 from rpk.client.kafka.client import KafkaClient
-from rpk.client.kafka.configs import GROUP, TOPIC, Config
+from rpk.client.kafka.configs import GROUP, TOPIC
+from rpk.client.kafka.data_loss import inherited_value
 from rpk.client.kafka.errors import broker_error
 from rpk.client.registry import RegistryClient
 from rpk.client.users import Users
@@ -60,15 +61,6 @@ def batches(items: Iterable[T]) -> Iterator[list[T]]:
     iterator = iter(items)
     while batch := list(islice(iterator, BATCH)):
         yield batch
-
-
-def _fallback(config: Config) -> str | None:
-    """Return the value that a topic config has without its override, or None if it is unknown."""
-    for name, value, source in config.synonyms:
-        if source != "DYNAMIC_TOPIC_CONFIG":
-            # Apache Kafka reports these synonyms of a millisecond config in their own units.
-            return None if name.endswith((".hours", ".minutes")) else value
-    return None
 
 
 class Observer:
@@ -190,7 +182,7 @@ class Observer:
                         fallbacks={
                             each.name: value
                             for each in configs
-                            if each.name in own and (value := _fallback(each))
+                            if each.name in own and (value := inherited_value(each))
                         },
                     )
 

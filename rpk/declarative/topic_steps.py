@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from decimal import Decimal, InvalidOperation
 
 from engine.model.topic_properties import TOPIC_PROPERTIES
-from rpk.client.kafka.config_changes import data_loss
+from rpk.client.kafka.data_loss import config_loss
 from rpk.declarative.state import Desired, Observed, Topic
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Refusal, Step
 
@@ -116,7 +116,7 @@ def _changed(
 
 
 def _losses(changes: list[Change]) -> str:
-    return "; ".join(filter(None, (data_loss(*change) for change in changes)))
+    return "; ".join(filter(None, (config_loss(*change) for change in changes)))
 
 
 def same_config(reported: str | None, declared: str) -> bool:

@@ -8,6 +8,7 @@ from typer import Argument, Option
 
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.config_changes import changes, report
+from rpk.client.kafka.data_loss import confirm_losses, topic_losses
 from rpk.config.known_names import topic_configs, topic_settings
 from rpk.config.parameters import NAMES
 from rpk.config.run import current
@@ -60,7 +61,8 @@ def command(
     """Change topic configs.
 
     Changes are incremental: other configs keep their values. With --dry-run the cluster validates the change, and
-    rpk prints the old and new value of each key.
+    rpk prints the old and new value of each key. If a change deletes records, as a shorter retention does, rpk
+    states that first, and on a terminal asks for confirmation unless --yes is given.
 
     After a change of replication.factor, the brokers add or remove replicas in the background. Follow their
     progress with rpk cluster partitions move-status.
@@ -75,9 +77,21 @@ def command(
             name: topic for name, topic in described.items() if isinstance(topic, RpkError)
         }
         known = [name for name in described if name not in errors]
-        before = client.configs.describe(TOPIC, known)
-        errors.update(client.configs.alter(TOPIC, dict.fromkeys(known, requested), validate_only=dry_run))
-    for line in client.broker_warnings:
+        before = client.configs.describe(TOPIC, known, synonyms=True)
+        losses = {
+            name: topic_losses([] if isinstance(configs, RpkError) else configs, requested)
+            for name, configs in before.items()
+        }
+        if dry_run or any(losses.values()):
+            errors.update(client.configs.alter(TOPIC, dict.fromkeys(known, requested), validate_only=True))
+        valid = [name for name in known if errors.get(name) is None]
+        statements = [f"topic {name}: {loss}" for name in valid for loss in losses.get(name, ())]
+        confirm_losses(run.out, statements, dry_run=dry_run)
+        if not dry_run:
+            if statements:
+                client.renew(run.timeout_s())  # the prompt may have outlasted the deadline
+            errors.update(client.configs.alter(TOPIC, dict.fromkeys(valid, requested)))
+    for line in dict.fromkeys(client.broker_warnings):
         run.out.notice(line)
     report(
         run.out, "topic", {name: errors.get(name) for name in described}, before, requested, dry_run=dry_run

@@ -8,6 +8,7 @@ from typer import Option
 
 from rpk.client import admin
 from rpk.cluster.config import properties
+from rpk.cluster.config.retention import confirm_retention
 from rpk.config.run import current
 from rpk.system import editor
 
@@ -54,4 +55,5 @@ def command(
                 for name in ITEM_KEYS
                 if isinstance(upserts.get(name), list)
             ]
+            confirm_retention(run, client, schema, upserts, removes, current_values)
             properties.apply_and_report(run, client, upserts, removes, current_values, edits)

@@ -8,6 +8,7 @@ from typer import Option
 
 from rpk.client import admin
 from rpk.cluster.config import properties
+from rpk.cluster.config.retention import confirm_retention
 from rpk.config.run import current
 from rpk.out.errors import UsageError
 from rpk.system import files
@@ -51,4 +52,5 @@ def command(
         if not upserts and not removes:
             run.out.done("No changes were made.", changes=[])
             return
+        confirm_retention(run, client, schema, upserts, removes, current_values)
         properties.apply_and_report(run, client, upserts, removes, current_values)

@@ -9,6 +9,7 @@ from typer import Argument
 
 from rpk.client import admin
 from rpk.cluster.config import properties
+from rpk.cluster.config.retention import confirm_retention
 from rpk.config.known_names import cluster_properties
 from rpk.config.parameters import VERBATIM
 from rpk.config.run import current
@@ -34,7 +35,8 @@ def command(
 
     An empty value resets a property to its default (a string property becomes empty), and `null` unsets a
     nullable property. Write lists as a,b or as YAML, durations as 7d and sizes as 1GiB. The update is atomic.
-    rpk validates the names and the cluster validates the values.
+    rpk validates the names and the cluster validates the values. On a terminal, a change that deletes records,
+    such as a shorter log_retention_ms, needs confirmation or --yes.
     """
     run = current()
     pairs = parse_pairs(words)
@@ -53,6 +55,7 @@ def command(
                 upserts[names[name]] = value
         before = client.config.values()
         removes = [name for name in removes if name in before]
+        confirm_retention(run, client, known, upserts, removes, before)
         properties.apply_and_report(run, client, upserts, removes, before)
 
 

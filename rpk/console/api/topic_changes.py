@@ -12,6 +12,7 @@ from rpk.client.kafka import client as kafka
 from rpk.client.kafka import config_changes
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.configs import TOPIC, Config
+from rpk.client.kafka.data_loss import inherited_value, topic_losses
 from rpk.client.kafka.model import EARLIEST, LATEST, Topic
 from rpk.client.kafka.topic_permissions import require_permission
 from rpk.client.kafka.topics import NewTopic
@@ -144,8 +145,7 @@ def configure(call: Call, params: ConfigureParams) -> Plan:
             ("--delete", each.name) if each.value is None else ("--set", f"{each.name}={each.value}")
         )
     ]
-    losses = (config_changes.data_loss(key, old, (new or "").partition(" ")[0]) for key, old, new in steps)
-    warnings = [*filter(None, losses)]
+    warnings = topic_losses(before, changes)
     if warnings and is_internal(topic):
         raise OperationFailed(
             f"this change could delete records of the internal topic {name}",
@@ -165,10 +165,8 @@ def configure(call: Call, params: ConfigureParams) -> Plan:
 
 def _default(configs: Sequence[Config], key: str) -> str:
     """Return the value that applies without the topic's override, if the broker reports one in the same unit."""
-    synonyms = [synonym for config in configs if config.name == key for synonym in config.synonyms]
-    name, value, _ = next((each for each in synonyms if each[2] != "DYNAMIC_TOPIC_CONFIG"), ("", None, ""))
-    is_other_unit = name.endswith((".hours", ".minutes"))
-    return DEFAULT if value is None or is_other_unit else f"{value} {DEFAULT}"
+    value = next((inherited_value(config) for config in configs if config.name == key), None)
+    return DEFAULT if value is None else f"{value} {DEFAULT}"
 
 
 def grow(call: Call, params: GrowParams) -> Plan:
