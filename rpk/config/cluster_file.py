@@ -62,7 +62,7 @@ class Acl(Struct, forbid_unknown_fields=True):
     """Allows or denies each operation on each of the resources."""
 
     principal: Name
-    operations: Annotated[list[Operation], Meta(min_length=1)] = field(default_factory=lambda: ["all"])
+    operations: Annotated[list[Operation], Meta(min_length=1)]
     topics: list[Name] = field(default_factory=list)
     groups: list[Name] = field(default_factory=list)
     transactional_ids: list[Name] = field(default_factory=list)

@@ -123,7 +123,11 @@ def test_user_with_explicit_acls_gets_no_default_acls(principal, tmp_path):
 
 def test_a_misspelled_principal_is_pointed_out(tmp_path):
     warnings = []
-    parse_seeds(tmp_path, "users: [viewer]\nacls: [{principal: veiwer, topics: [a]}]", warnings.append)
+    parse_seeds(
+        tmp_path,
+        "users: [viewer]\nacls: [{principal: veiwer, operations: [all], topics: [a]}]",
+        warnings.append,
+    )
     (warning,) = warnings
     assert "no ACL mentions User:viewer" in warning
     assert "User:veiwer" in warning
@@ -150,6 +154,7 @@ def test_the_model_has_the_operations_of_the_protocol():
         ("topics:\n- name: a\n  configs:\n    retention.ms: 24:00:00", "4: topics[0].configs.retention.ms: "),
         ("topics:\n- name: a\n  configs:\n    retention: {ms: 1}", "4: topics[0].configs.retention: expected a single value"),
         ("users:\n- password: x", "2: users[0]: object missing required field name"),
+        ("acls:\n- {principal: a, topics: [a]}", "2: acls[0]: object missing required field operations"),
         ("acls:\n- topics: [a]", "2: acls[0]: object missing required field principal"),
         ("users: [a]\nacls:\n- principal: a\n  operations: [read]", "3: acls[0]: specifies no topics or groups"),
         ("acls:\n- principal: a\n  topics: [a]\n  operations: []", "4: acls[0].operations: expected array of length >= 1"),

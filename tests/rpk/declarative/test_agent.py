@@ -91,7 +91,10 @@ def test_agent_converges_after_a_kill_and_a_source_outage(rpk, repository):
     [
         ("", "empty or may be cut off"),
         ("prune: {topics: [safe.]}\ntopics:\n- safe.new\n", "empty or may be cut off"),
-        ("topics: [safe.new]\nacls: [{principal: a, cluster: true}]\n...", "may not change acls"),
+        (
+            "topics: [safe.new]\nacls: [{principal: a, operations: [all], cluster: true}]\n...",
+            "may not change acls",
+        ),
         ("topics: [safe.new, {name: _schemas, configs: {retention.ms: 1}}]\n...", "internal topic _schemas"),
         ("topics: [safe.new]\nabsent: {topics: [__consumer_offsets]}\n...", "internal topic __consumer"),
         ("topics: [safe.new]\nprune: {quotas: '*'}\n...", "may not change quotas"),

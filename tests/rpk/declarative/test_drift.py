@@ -51,9 +51,12 @@ def test_replicas_outside_their_racks_are_drift(replicas, misplaced, is_verified
 @pytest.mark.parametrize(
     ("entry", "expected"),
     [
-        ("acls: [{principal: 'Role:readers', topics: [t]}]", "2: acls[0].principal: an ACL's principal is"),
-        ("acls: [{principal: 'RedpandaRole:*', subjects: [s]}]", "no ACL for all roles"),
-        ("acls: [{principal: app, host: example.invalid, topics: [t]}]", "acls[0].host: "),
+        (
+            "acls: [{principal: 'Role:readers', operations: [all], topics: [t]}]",
+            "2: acls[0].principal: an ACL's principal is",
+        ),
+        ("acls: [{principal: 'RedpandaRole:*', operations: [all], subjects: [s]}]", "no ACL for all roles"),
+        ("acls: [{principal: app, operations: [all], host: example.invalid, topics: [t]}]", "acls[0].host: "),
         ("users: [{name: two words, password: a long password}]", "2: users[0].name: the name must"),
         ("roles: [{name: r, members: ['Group:ops']}]", "2: roles[0].members: Group:ops cannot be a member"),
     ],

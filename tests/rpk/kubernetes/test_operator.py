@@ -215,8 +215,13 @@ def test_a_user_loses_only_the_acls_that_its_resource_set(plane, rpk):
     spec = {"passwordSecret": {"name": "shop"}, "deletionPolicy": "Delete"}
     assert "cannot read the Secret shop" in create(plane, "User", "shop", **spec)["message"]
     plane.call("POST", "secrets", {"metadata": {"name": "shop"}, "stringData": {"password": "shop-secret"}})
-    assert change(plane, "users/shop", acls=[{"topics": ["first", "second"]}])["status"] == "True"
-    assert change(plane, "users/shop", acls=[{"topics": ["second"]}])["status"] == "True"
+    assert (
+        change(plane, "users/shop", acls=[{"topics": ["first", "second"], "operations": ["all"]}])["status"]
+        == "True"
+    )
+    assert (
+        change(plane, "users/shop", acls=[{"topics": ["second"], "operations": ["all"]}])["status"] == "True"
+    )
 
     def topics():
         listed = rpk("security", "acl", "list")
@@ -235,6 +240,7 @@ def test_each_invalid_resource_gets_its_own_status(plane, broker):
         "retention.ms": submit(plane, "Topic", "nested", configs={"retention.ms": {"a": [1]}}),
         "cleanup.policy": submit(plane, "Topic", "long", configs={"cleanup.policy": "x" * 300_000}),
         "operations": submit(plane, "User", "odd", acls=[{"topics": ["a"], "operations": [{"b": 1}]}]),
+        "missing required field operations": submit(plane, "User", "wide", acls=[{"topics": ["a"]}]),
         "invalid": submit(plane, "Schema", "large", schema="{" * 300_000, deletionPolicy="Delete"),
     }
     assert create(plane, "Topic", "corrupt")["status"] == "True"
@@ -298,7 +304,13 @@ def test_users_are_revoked_while_the_registry_hangs(plane, secured):
                 for at in range(4)
             ]
             assert "its own user admin" in create(plane, "User", "admin", cluster="secured")["message"]
-            condition = create(plane, "User", "audit", cluster="secured", acls=[{"topics": ["ledger"]}])
+            condition = create(
+                plane,
+                "User",
+                "audit",
+                cluster="secured",
+                acls=[{"topics": ["ledger"], "operations": ["all"]}],
+            )
             assert (condition["status"], condition["message"]) == ("True", "")
             password = base64.b64decode(plane.call("GET", "secrets/secured-user-audit")["data"]["password"])
             login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}

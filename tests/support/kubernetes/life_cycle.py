@@ -140,7 +140,7 @@ def _install(release):
         ("Topic", "orders"): {"partitions": PARTITIONS, "configs": {"placement.racks": node.ZONE}},
         ("User", "shop"): {
             "passwordSecret": {"name": "shop"},
-            "acls": [{"topics": ["orders"], "groups": ["shop"]}],
+            "acls": [{"topics": ["orders"], "groups": ["shop"], "operations": ["all"]}],
         },
         ("Schema", "orders-value"): {"schema": '"string"'},
     }

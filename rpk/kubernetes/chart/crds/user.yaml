@@ -45,5 +45,5 @@ spec:
                     key: {type: string, default: password}
                 acls:
                   type: array
-                  description: As in a cluster file, without principal.
+                  description: As in a cluster file, without principal. Each entry needs operations.
                   items: {type: object, x-kubernetes-preserve-unknown-fields: true}
