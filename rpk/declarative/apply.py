@@ -40,7 +40,7 @@ OUTPUT = {
 def command(
     file: plan.Files,
     prune: views.Prune = False,
-    update_secrets: views.UpdateSecrets = False,
+    update_secrets: views.UpdateSecrets = True,
     revert_file: Annotated[
         str, Option("--revert-file", metavar="FILE", help="Where to save the file that reverts the changes.")
     ] = "",
@@ -56,6 +56,8 @@ def command(
 
     A topic is never recreated, nothing is deleted without --prune, and a plan that would lock you out is refused. Before the first
     change, a file that reverts the plan is saved in rpk's state directory.
+
+    Every apply sets the secrets that cannot be compared with the cluster's, unless --update-secrets=false is given.
 
     A deployment section is confirmed and applied first: it creates, grows or upgrades the cluster on its hosts.
     """
@@ -94,14 +96,15 @@ def _apply(run: Run, session: Session, revert_file: str, hosts: HostPlan | None)
     from rpk.declarative.session import SETTLE_S, Outcome
 
     session.check()
-    steps, cluster_id = session.plan.steps, session.observed.cluster_id
+    steps, cluster_id = session.plan.writes, session.observed.cluster_id
     deployed, outcome, saved = hosts.steps if hosts else [], Outcome(), None
     if steps:
         _confirm(run, steps, f"Apply to cluster {cluster_id}", session.plan)
         session.skip_finished_steps()
-        saved = session.save_revert_file(revert_file)
-        profile = f" --profile {shlex.quote(run.options.profile)}" if run.options.profile else ""
-        run.out.notice(f"to revert: rpk cluster apply{profile} --prune -f {shlex.quote(saved)}")
+        if session.plan.steps:  # secrets cannot be reverted
+            saved = session.save_revert_file(revert_file)
+            profile = f" --profile {shlex.quote(run.options.profile)}" if run.options.profile else ""
+            run.out.notice(f"to revert: rpk cluster apply{profile} --prune -f {shlex.quote(saved)}")
         known = len(session.plan.notes)
         outcome = session.apply(move_timeout_s=run.timeout_s(SETTLE_S))
         for note in session.plan.notes[known:]:
@@ -109,6 +112,7 @@ def _apply(run: Run, session: Session, revert_file: str, hosts: HostPlan | None)
     else:
         views.print_warnings(run.out, session.plan)
     failure = outcome.failure(len(steps)) or (hosts.error if hosts else None)
+    steps = [step for step in steps if step not in outcome.unchanged]
     steps, applied = [*deployed, *steps], len(deployed) + sum(error is None for _, error in outcome.results)
     matching = "the changed objects match" if session.plan.withheld else "the cluster matches"
     verdict = f"; {len(outcome.skipped)} had been made by another client" if outcome.skipped else ""

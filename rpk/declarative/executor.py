@@ -35,6 +35,8 @@ class Executor:
         self._changes_global_level = False
         self.notes: list[str] = []
         """Warnings from the brokers, such as that a setting has no effect."""
+        self.unchanged_properties: set[str] = set()
+        """The secret properties that already had the values that were written."""
         self.adopted_users: set[str] = set()
         """The users that another client created after planning, and whose passwords were then set."""
 
@@ -88,10 +90,14 @@ class Executor:
     def _properties(self, steps: list[Step]) -> Errors:
         upserts = {step.key: step.payload for step in steps if step.action == UPDATE}
         with self._admin() as client:
-            properties.write_properties(
+            may_match = not self._validate_only and all(step.unverifiable for step in steps)
+            versions = [each["config_version"] for each in client.config.status()] if may_match else []
+            version = properties.write_properties(
                 client, upserts, [step.key for step in steps if step.action == DELETE], self.notes.append
             )
-            if not self._validate_only and (
+            if version in versions:  # only a write that changes a value creates a version
+                self.unchanged_properties.update(upserts)
+            elif not self._validate_only and (
                 waiting := [each["node_id"] for each in client.config.status() if each.get("restart")]
             ):
                 self.notes.append(
@@ -164,6 +170,11 @@ class Executor:
         users = Users(self._run, kafka_only=True)
         if step.action == DELETE:
             users.delete(step.key)
+        elif step.unverifiable:
+            # The password may be unchanged, so clients of the other mechanism must keep working.
+            with kafka.connect(self._run) as client:
+                for mechanism in (step.payload.mechanism, *step.payload.other_mechanisms):
+                    add_credential(client, step.key, step.payload.password, mechanism)
         elif step.action == UPDATE:
             users.update(step.key, step.payload.password, step.payload.mechanism)
         else:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from rpk.client.kafka.acls import Acl
 from rpk.declarative.state import Observed, Topic
 from rpk.declarative.steps import CREATE, DELETE, Step
 from rpk.declarative.topic_steps import PLACEMENT_RACKS
@@ -21,7 +22,8 @@ def likely_mistakes(steps: Sequence[Step], observed: Observed) -> list[str]:
     topics: dict[str, dict[str, str | None]] = {}
     for step in steps:
         if step.kind == "acls" and step.action == CREATE:
-            warnings += _asterisk(step.key.resource_name or "", step.key.pattern)
+            if asterisk := misplaced_asterisk(step.key):
+                warnings.append("; ".join(asterisk))
         elif step.kind == "transforms":
             warnings += _originals(step, observed)
         elif step.kind == "topics" and step.action != DELETE:
@@ -46,12 +48,19 @@ def _originals(step: Step, observed: Observed) -> Iterator[str]:
         yield f"the on-write transform {step.key} does not change the records that topic {topic} already has"
 
 
-def _asterisk(name: str, pattern: str) -> Iterator[str]:
-    if "*" not in name or (name, pattern) == ("*", "literal"):
-        return
+def misplaced_asterisk(acl: Acl) -> tuple[str, str] | None:
+    """Return the problem and its fix if the ACL's name has an asterisk that is not a wildcard."""
+    name = acl.resource_name or ""
+    if "*" not in name or (name, acl.pattern) == ("*", "literal"):
+        return None
     start = name.partition("*")[0]
     hint = f"a prefix, use {start} with" if start else "all names, use a lone * without"
-    yield f"the asterisk in the ACL name {name} is not a wildcard; to match {hint} pattern: prefixed"
+    return f"the asterisk in the ACL name {name} is not a wildcard", f"to match {hint} pattern: prefixed"
+
+
+def denies_no_topic(acl: Acl) -> bool:
+    """Whether it denies a topic name with a literal asterisk, which no topic name has."""
+    return (acl.resource_type, acl.permission) == ("topic", "deny") and misplaced_asterisk(acl) is not None
 
 
 def _topic(existing: Topic, changes: Mapping[str, str | None]) -> Iterator[str]:

@@ -35,14 +35,15 @@ Files: TypeAlias = Annotated[
 def command(
     file: Files,
     prune: views.Prune = False,
-    update_secrets: views.UpdateSecrets = False,
+    update_secrets: views.UpdateSecrets = True,
     exit_code: Annotated[bool, Option("--exit-code", help="Exit 11 if there are differences.")] = False,
     ssh_config: SshConfig = None,
 ) -> None:
     """Show how the cluster differs from a cluster file.
 
     Compares the file with the cluster itself; there is no saved state. The cluster validates the changes, and nothing is changed.
-    A file that cannot be applied is reported with its line, and the exit status is 2.
+    A file that cannot be applied is reported with its line, and the exit status is 2. A secret that cannot be compared is noted,
+    and is not a difference.
     """
     from rpk.declarative.merging import read_source
     from rpk.declarative.session import Session

@@ -3,44 +3,60 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from engine.config.url_credentials import is_masked, mask_setting
-from rpk.client.kafka.config_changes import data_loss
-from rpk.declarative.mistakes import likely_mistakes
+from rpk.client.kafka.data_loss import UNKNOWN, property_loss
+from rpk.declarative.mistakes import denies_no_topic, likely_mistakes, misplaced_asterisk
 from rpk.declarative.schema_steps import registry_steps, subject_steps
 from rpk.declarative.state import HIDDEN, KEY_PAIRS, Desired, Observed, Transform
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Plan, Refusal, Step
 from rpk.declarative.topic_steps import topic_steps
 
 DEFAULT_MECHANISM = "SCRAM-SHA-256"
-_TOPIC_DEFAULTS = {
-    "log_retention_ms": "retention.ms",
-    "retention_bytes": "retention.bytes",
-    "log_cleanup_policy": "cleanup.policy",
+_BUILT_IN_DEFAULTS = {
+    "log_cleanup_policy": "delete",
+    "retention_bytes": None,
+    "retention_local_target_bytes_default": None,
 }
-_BUILT_IN_DEFAULTS = {"log_cleanup_policy": "delete", "retention_bytes": None}
 _PROTECTIONS = {
     "enable_sasl": "the login requirement of the Kafka API",
     "admin_api_require_auth": "the login requirement of the Admin API",
     "kafka_enable_authorization": "ACL enforcement",
 }
-_NOT_COMPARABLE_NOTE = "cannot be compared; --update-secrets sets it anyway"
+_SECRET_NAMES = {
+    "properties": "property {}",
+    "users": "the password of user {}",
+    "transforms": "the code or a variable of transform {}",
+}
 
 Items = Iterator[Step | Refusal | str]
 """The output of planning one kind of object: steps, refusals, and notes as strings."""
 
 
-def plan(desired: Desired, observed: Observed, *, prune: bool = False, update_secrets: bool = False) -> Plan:
-    """Plan the changes. `update_secrets` also sets the secrets that cannot be compared with the cluster's."""
+def plan(
+    desired: Desired,
+    observed: Observed,
+    *,
+    prune: bool = False,
+    update_secrets: bool = True,
+    is_written: Callable[[Step], bool] = lambda _: False,
+) -> Plan:
+    """Plan the changes.
+
+    A secret that cannot be compared with the cluster's is set, unless `update_secrets` is false or `is_written`
+    reports that the caller has set this value before.
+    """
     result = Plan()
-    properties = list(_properties(desired, observed, prune=prune, update_secrets=update_secrets))
-    defaults_change = any(isinstance(each, Step) and (prune or not each.prunes) for each in properties)
+    properties = list(_properties(desired, observed, prune=prune))
+    defaults_change = any(
+        isinstance(each, Step) and not each.unverifiable and (prune or not each.prunes) for each in properties
+    )
     for item in (
         *properties,
         *topic_steps(desired, observed, defaults_change=defaults_change),
-        *_users(desired, observed, update_secrets=update_secrets),
+        *_users(desired, observed),
         *_roles(desired, observed),
         *_acls(desired, observed),
         *_quotas(desired, observed),
@@ -53,8 +69,12 @@ def plan(desired: Desired, observed: Observed, *, prune: bool = False, update_se
             result.notes.append(item)
         elif isinstance(item, Refusal):
             result.refusals.append(item)
-        else:
+        elif not item.unverifiable:
             (result.withheld if item.prunes and not prune else result.steps).append(item)
+        elif not is_written(item):
+            effect = "apply sets it" if update_secrets else "--update-secrets=false skips it"
+            result.notes.append(f"{_SECRET_NAMES[item.kind].format(item.key)} cannot be compared; {effect}")
+            result.secrets += [item] if update_secrets else []
     if any(step.early for step in result.steps):
         result.steps = [
             step._replace(early=True) if step.kind in ("registry", "schemas") else step
@@ -85,7 +105,7 @@ def _text(value: object) -> str:
     return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False)
 
 
-def _properties(desired: Desired, observed: Observed, *, prune: bool, update_secrets: bool) -> Items:
+def _properties(desired: Desired, observed: Observed, *, prune: bool) -> Items:
     rotated = {
         secret: name
         for name, secret in KEY_PAIRS.items()
@@ -103,12 +123,14 @@ def _properties(desired: Desired, observed: Observed, *, prune: bool, update_sec
     for name, value in desired.properties.items():
         old = observed.effective.get(name)
         is_hidden = old == HIDDEN or (old != value and old == mask_setting(value))
-        if is_hidden and not update_secrets and name not in rotated:
-            yield f"property {name} {_NOT_COMPARABLE_NOTE}"
+        if is_hidden and value not in (None, HIDDEN) and name not in rotated:
+            shown_value = HIDDEN if name in desired.secret_properties else _text(value)
+            change = Change("value", shown_value, shown_value)
+            yield Step("properties", UPDATE, name, (change,), value, unverifiable=True)
         elif value not in (old, mask_setting(old)):
             is_secret = name in desired.secret_properties
             shown = [HIDDEN if is_secret and each is not None else _text(each) for each in (old, value)]
-            loss = _retention_warning(name, old, value)
+            loss = property_loss(name, old, value)
             had_secret = (is_secret and name in observed.properties) or is_masked(mask_setting(old))
             lost = "the previous secret is not saved" if had_secret else ""
             if old and name in rotated.values():
@@ -121,19 +143,12 @@ def _properties(desired: Desired, observed: Observed, *, prune: bool, update_sec
             yield Step("properties", UPDATE, name, (change,), value)
     for name in _deleted("properties", desired, observed):
         old = observed.properties[name]
-        loss = _retention_warning(name, old, _BUILT_IN_DEFAULTS.get(name, "?"))
+        loss = property_loss(name, old, _BUILT_IN_DEFAULTS.get(name, UNKNOWN))
         lost = "the secret is not saved" if old == HIDDEN or is_masked(mask_setting(old)) else ""
         yield Step("properties", DELETE, name, (Change("value", _text(old), None),), None, loss, loss or lost)
 
 
-def _retention_warning(name: str, old: object, new: object) -> str:
-    """Return a data loss warning for a property from which topics inherit their retention. None means unlimited."""
-    old, new = ("-1" if each is None else _text(each) for each in (old, new))
-    loss = data_loss(_TOPIC_DEFAULTS.get(name, ""), old, new)
-    return loss and f"in topics that inherit it, {loss}"
-
-
-def _users(desired: Desired, observed: Observed, *, update_secrets: bool) -> Items:
+def _users(desired: Desired, observed: Observed) -> Items:
     for name, declared in desired.users.items():
         existing = observed.users.get(name)
         old_mechanism = existing.mechanism if existing else None
@@ -147,7 +162,7 @@ def _users(desired: Desired, observed: Observed, *, update_secrets: bool) -> Ite
                 )
         elif existing is None:
             yield Step("users", CREATE, name, (Change("mechanism", None, user.mechanism),), user)
-        elif is_other_mechanism or existing.accepts is False or (existing.accepts is None and update_secrets):
+        elif is_other_mechanism or existing.accepts is False:
             # An update removes the passwords of all other mechanisms.
             before = ", ".join(filter(None, (old_mechanism, *existing.other_mechanisms)))
             mechanism = (
@@ -158,7 +173,8 @@ def _users(desired: Desired, observed: Observed, *, update_secrets: bool) -> Ite
                 "users", UPDATE, name, changes, user, irreversible="the previous password is not saved"
             )
         elif existing.accepts is None:
-            yield f"the password of user {name} {_NOT_COMPARABLE_NOTE}"
+            user = user._replace(other_mechanisms=existing.other_mechanisms)
+            yield Step("users", UPDATE, name, (Change("password", HIDDEN, HIDDEN),), user, unverifiable=True)
     for name in _deleted("users", desired, observed):
         yield Step("users", DELETE, name, irreversible="the password is not saved")
 
@@ -182,7 +198,11 @@ def _roles(desired: Desired, observed: Observed) -> Items:
 
 
 def _acls(desired: Desired, observed: Observed) -> Items:
-    yield from (Step("acls", CREATE, acl) for acl in desired.acls if acl not in observed.acls)
+    for acl in (acl for acl in desired.acls if acl not in observed.acls):
+        if denies_no_topic(acl) and (asterisk := misplaced_asterisk(acl)):
+            yield Refusal("acls", acl, *asterisk, ("topics",))
+        else:
+            yield Step("acls", CREATE, acl)
     yield from (Step("acls", DELETE, acl) for acl in _deleted("acls", desired, observed))
 
 
@@ -227,10 +247,12 @@ def _transforms(desired: Desired, observed: Observed, *, update_secrets: bool) -
         is_opaque = bool(
             existing and declared.code and (not existing.sha256 or HIDDEN in existing.env.values())
         )
-        if is_opaque and update_secrets:
-            changes.append(Change("code and variables", HIDDEN, HIDDEN))
+        opaque = Change("code and variables", HIDDEN, HIDDEN)
+        if is_opaque and changes and update_secrets:
+            changes.append(opaque)
         elif is_opaque:
-            yield f"the code or a variable of transform {name} {_NOT_COMPARABLE_NOTE}"
+            is_early = bool(declared.settings.get("on_write"))
+            yield Step("transforms", UPDATE, name, (opaque,), declared, early=is_early, unverifiable=True)
         deploys = any(change.key != "paused" for change in changes)
         if existing and any(change.key in ("input_topic", "output_topics") for change in changes):
             yield Refusal(

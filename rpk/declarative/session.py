@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 
 from rpk.client.kafka import client as kafka
 from rpk.config.run import Run
@@ -19,6 +20,7 @@ from rpk.declarative.placement import check_placement, is_move
 from rpk.declarative.source import Source
 from rpk.declarative.state import KINDS, Observed
 from rpk.declarative.steps import CREATE, UPDATE, Plan, Refusal, Step
+from rpk.declarative.written_secrets import WrittenSecrets
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
 from rpk.security.acl_questions import allows_without_acls
 from rpk.system import files, paths
@@ -44,6 +46,8 @@ class Outcome:
     remaining: list[Step] = field(default_factory=list)
     skipped: list[Step] = field(default_factory=list)
     """The steps whose objects already matched the file, because another client changed them after planning."""
+    unchanged: list[Step] = field(default_factory=list)
+    """The unverifiable steps that turned out to change nothing. They are not among `results`."""
 
     @property
     def is_moving(self) -> bool:
@@ -52,6 +56,7 @@ class Outcome:
 
     def failure(self, planned: int) -> RpkError | None:
         """Return the error to report, if the cluster was not verified to match."""
+        planned -= len(self.unchanged)
         if failed := [(step, error) for step, error in self.results if error]:
             step, error = failed[0]
             return type(error)(
@@ -77,15 +82,22 @@ class Outcome:
 
 class Session:
     """The plan of one cluster file against one cluster. The constructor reads the cluster, and raises
-    RpkError if it cannot.
+    RpkError if it cannot. A caller that applies repeatedly passes the same `written` to each session.
     """
 
     def __init__(
-        self, run: Run, source: Source, *, prune: bool = False, update_secrets: bool = False
+        self,
+        run: Run,
+        source: Source,
+        *,
+        prune: bool = False,
+        update_secrets: bool = True,
+        written: WrittenSecrets | None = None,
     ) -> None:
         self._run = run
         self._source = source
         self._prune = prune
+        self._written = written or WrittenSecrets()
         if prune and any(source.desired.prefixes.values()) and not source.document.has_end_marker:
             raise source.document.error(
                 ("prune",),
@@ -97,7 +109,11 @@ class Session:
         self._observer = self._observe()
         self.observed: Observed = self._observer.observed
         self.plan: Plan = planner.plan(
-            source.desired, self.observed, prune=prune, update_secrets=update_secrets
+            source.desired,
+            self.observed,
+            prune=prune,
+            update_secrets=update_secrets,
+            is_written=partial(self._written.has, self.observed.cluster_id, source.desired),
         )
         check_placement(run, source.desired, self.observed, self.plan)
         self._skipped: list[Step] = []
@@ -139,7 +155,7 @@ class Session:
         return path
 
     def _write_revert_file(self, steps: Sequence[Step]) -> None:
-        steps = [step for step in steps if not is_move(step)]
+        steps = [step for step in steps if not is_move(step) and not step.unverifiable]
         comments = ["To revert: rpk cluster apply --prune -f FILE"]
         comments += [
             f"Not reverted: {step.kind} {step.name}: {step.irreversible}"
@@ -180,10 +196,17 @@ class Session:
             conflicts, executed = [], set()
             for step, error in executor.results(pending):
                 executed.add(_identity(step))
+                self._written.update(
+                    self.observed.cluster_id, self._source.desired, step, succeeded=error is None
+                )
                 if _is_conflict(step, error):
                     conflicts.append((step, error))
                 elif error is None and step.kind == "users" and step.key in executor.adopted_users:
                     self._skipped.append(step)
+                elif (
+                    error is None and step.kind == "properties" and step.key in executor.unchanged_properties
+                ):
+                    outcome.unchanged.append(step)
                 else:
                     record(step, error)
             if not conflicts:
@@ -203,7 +226,11 @@ class Session:
         changed = [
             step for step, error in outcome.results if step.action == UPDATE or not _is_conflict(step, error)
         ]
-        if len(changed) < planned and self._revert_path and not files.is_stream(self._revert_path):
+        if (
+            len(changed) + len(outcome.unchanged) < planned
+            and self._revert_path
+            and not files.is_stream(self._revert_path)
+        ):
             try:
                 self._write_revert_file(changed)
             except RpkError as error:
@@ -229,7 +256,7 @@ class Session:
 
     def _pending(self) -> list[Step]:
         skipped = set(map(_identity, self._skipped))
-        return [step for step in self.plan.steps if _identity(step) not in skipped]
+        return [step for step in self.plan.writes if _identity(step) not in skipped]
 
     def _replan(self, steps: Iterable[Step], *, update_secrets: bool = False) -> Plan:
         # Properties that were not read would count as changing, which alters the steps for topics.
@@ -241,7 +268,7 @@ class Session:
     def _finished(self, steps: Sequence[Step]) -> list[Step]:
         """Return the steps that are no longer needed. A secret that cannot be compared counts as different."""
         again = self._replan(steps, update_secrets=True)
-        needed = set(map(_identity, again.steps))
+        needed = set(map(_identity, again.writes))
         refused = {(each.kind, each.key) for each in again.refusals}
         return [
             step for step in steps if _identity(step) not in needed and (step.kind, step.key) not in refused
@@ -318,18 +345,21 @@ class Session:
 
     def _rejection(self) -> Refusal | None:
         executor = Executor(self._run, validate_only=True)
-        for step, error in executor.results(self.plan.steps):
+        # Properties are validated together. Without other changes, a plan must not need the permission to write.
+        has_properties = any(step.kind == "properties" for step in self.plan.steps)
+        steps = [
+            step
+            for step in self.plan.writes
+            if not step.unverifiable or (has_properties and step.kind == "properties")
+        ]
+        for step, error in executor.results(steps):
             if error is None:
                 continue
             if error.retryable or isinstance(error, AuthError):
                 raise error
             problem = str(error.as_json()["message"])
             if not _waits_for_earlier_step(step, problem, self.plan.steps):
-                named = [
-                    each
-                    for each in self.plan.steps
-                    if each.kind == "properties" and f"{each.key}:" in problem
-                ]
+                named = [each for each in steps if each.kind == "properties" and f"{each.key}:" in problem]
                 culprit = named[0] if named and step.kind == "properties" else step
                 key = next((each.key for each in step.changes if each.key in problem), None)
                 field_path = ("configs", key) if key and step.kind == "topics" and "." in key else ()

@@ -68,7 +68,7 @@ class User(NamedTuple):
     password: str | None = None
     accepts: bool | None = None
     other_mechanisms: tuple[str, ...] = ()
-    """The other mechanisms for which an observed user has a password."""
+    """The other mechanisms for which the user has a password in the cluster."""
 
 
 class Schema(NamedTuple):

@@ -68,6 +68,8 @@ class Step(NamedTuple):
     """The unified diff from a subject's latest schema to the declared one."""
     early: bool = False
     """Whether it runs before the topics are created, if its phase has such a variant."""
+    unverifiable: bool = False
+    """Whether it only sets a secret that cannot be compared, so that the cluster may already match."""
 
     @property
     def reports_only(self) -> bool:
@@ -117,13 +119,18 @@ class Refusal(NamedTuple):
 
 @dataclass(slots=True)
 class Plan:
-    """The result of planning. `withheld` holds the steps that `--prune` would add; `notes` list values that
-    could not be compared.
-    """
+    """The result of planning. `steps` are the known differences, and `withheld` those that `--prune` would add."""
 
     steps: list[Step] = field(default_factory=list)
+    secrets: list[Step] = field(default_factory=list)
+    """The unverifiable steps. An apply runs them, but they are not drift."""
     withheld: list[Step] = field(default_factory=list)
     refusals: list[Refusal] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     mistakes: list[str] = field(default_factory=list)
     """The notes that warn of a likely mistake."""
+
+    @property
+    def writes(self) -> list[Step]:
+        """Everything that an apply runs, in order."""
+        return sorted([*self.steps, *self.secrets], key=lambda step: step.phase)

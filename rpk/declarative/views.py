@@ -20,7 +20,11 @@ Prune: TypeAlias = Annotated[
     ),
 ]
 UpdateSecrets: TypeAlias = Annotated[
-    bool, Option("--update-secrets", help="Also set the secrets that cannot be compared with the cluster's.")
+    bool,
+    Option(
+        "--update-secrets/--no-update-secrets",
+        help="Set the secrets that cannot be compared with the cluster's.",
+    ),
 ]
 OUTPUT = {
     "schema_version": "integer",

@@ -38,7 +38,7 @@ def source_of(sections: Mapping[str, Any], variables: Mapping[str, str]) -> Sour
 
 def execute(session: Session) -> list[str]:
     """Apply and verify the plan, and return its warnings. Raises RpkError."""
-    if error := session.apply().failure(len(session.plan.steps)):
+    if error := session.apply().failure(len(session.plan.writes)):
         raise error
     return [*(step.warning for step in session.plan.steps if step.warning), *session.plan.mistakes]
 

@@ -151,10 +151,10 @@ class Properties:
             if name in own
         }
         self._managed = managed | (self._managed or {})
-        if session.plan.steps:
+        if session.plan.writes:
             self._annotate()  # an interrupted apply must not forget what it set
         warnings = documents.execute(session)
-        for step in session.plan.steps:
+        for step in session.plan.writes:
             for change in step.changes:
                 old = HIDDEN if self._managed.get(step.key) == HIDDEN else change.old
                 logger.info("cluster property %s: %s -> %s", step.key, old, change.new or "the default")

@@ -14,6 +14,7 @@ from lightkube.types import PatchType
 
 from rpk.client.users import Users
 from rpk.config.run import Run
+from rpk.declarative.written_secrets import WrittenSecrets
 from rpk.kubernetes import documents, passwords, resources
 from rpk.kubernetes.lanes import Lane, log_unexpected
 from rpk.kubernetes.resources import Body, managed, object_name
@@ -46,6 +47,7 @@ class Reconciler:
         self._client = client
         self._release = release
         self._revoke_deleted_users = revoke_deleted_users
+        self._written = WrittenSecrets()
         self._lanes = {kind: (Lane(LANE_THREADS), Lane(LANE_THREADS)) for kind in KINDS}
         self._owners: dict[str, dict[str, Body]] = {kind: {} for kind in KINDS}
         self._due_s: dict[str, dict[tuple[str, int], float]] = {kind: {} for kind in KINDS}
@@ -167,7 +169,9 @@ class Reconciler:
             )
         is_user = body["kind"] == "User"
         password = self._password(body) if is_user else ""
-        warnings = resources.apply(self._run, body, password, lambda now: self._set_status(body, managed=now))
+        warnings = resources.apply(
+            self._run, body, password, lambda now: self._set_status(body, managed=now), self._written
+        )
         if is_user and not self.deletes_object(body):
             warnings.append(_KEEPS_ACCESS)
         self._set_ready(body, "True", "APPLIED", "; ".join(warnings))

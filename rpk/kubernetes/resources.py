@@ -7,6 +7,7 @@ from rpk.client.kafka.acls import Acl
 from rpk.config.run import Run
 from rpk.declarative.guards import PROTECTED_TOPICS
 from rpk.declarative.session import Session
+from rpk.declarative.written_secrets import WrittenSecrets
 from rpk.kubernetes.documents import execute, source_of
 from rpk.out.errors import UsageError
 
@@ -46,7 +47,9 @@ def check_name(run: Run, body: Body) -> None:
         )
 
 
-def apply(run: Run, body: Body, password: str, remember: Callable[[list[Any]], None]) -> list[str]:
+def apply(
+    run: Run, body: Body, password: str, remember: Callable[[list[Any]], None], written: WrittenSecrets
+) -> list[str]:
     """Make the cluster match the resource, and return the plan's warnings. Raises RpkError.
 
     Only configs and ACLs that the resource once set are removed, so adopting an existing object keeps the others. `remember`
@@ -64,7 +67,7 @@ def apply(run: Run, body: Body, password: str, remember: Callable[[list[Any]], N
         desired.topics[name] = desired.topics[name]._replace(configs=others | configs)
     elif dropped:
         desired.absent["acls"] = _own_acls(name, dropped)
-    session = Session(run, source, prune=bool(dropped))
+    session = Session(run, source, prune=bool(dropped), written=written)
     session.check()
     if (both := [*now, *dropped]) != managed(body):
         remember(both)

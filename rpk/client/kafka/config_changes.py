@@ -101,20 +101,6 @@ def plan(configs: Sequence[Config], requested: Sequence[Change]) -> list[dict[st
     return rows
 
 
-def data_loss(key: str, old: str | None, new: str | None) -> str:
-    """Return a warning if a new topic config value may delete records. None or any unrecognized value means
-    an unknown default.
-    """
-    old, new = old or "", new or "?"
-    if key == "cleanup.policy" and not set(new.split(",")) <= set(old.split(",")):
-        return "the new cleanup policy may delete records that the current one keeps"
-    if key not in ("retention.ms", "retention.bytes") or new.startswith("-"):
-        return ""
-    if old.isdecimal() and new.isdecimal() and int(new) >= int(old):
-        return ""
-    return f"records beyond the new {key} will be deleted permanently"
-
-
 def report(
     out: Output,
     noun: str,

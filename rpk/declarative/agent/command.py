@@ -57,6 +57,7 @@ def command(
     from rpk.declarative.agent import rounds
     from rpk.declarative.agent.git import CommitCache
     from rpk.declarative.agent.settings import AgentSettings
+    from rpk.declarative.written_secrets import WrittenSecrets
 
     run = current()
     settings = AgentSettings(file, run.environment)
@@ -64,10 +65,10 @@ def command(
         _install(run, os.path.abspath(file), dry_run=dry_run)
         return
     _ = run.settings.brokers  # invalid connection settings end the agent, since no round could succeed
-    previous, cache = None, CommitCache()
+    previous, cache, written = None, CommitCache(), WrittenSecrets()
     while True:
         next_s = time.monotonic() + settings.interval_s
-        status = rounds.reconcile(run, settings, cache, apply=settings.file.apply and not dry_run)
+        status = rounds.reconcile(run, settings, cache, written, apply=settings.file.apply and not dry_run)
         if not dry_run:
             rounds.publish(run, settings, status)
         news = {**status.report(), "time": status.error and status.error.as_json(), "notes": status.notes}

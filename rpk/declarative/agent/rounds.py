@@ -18,11 +18,14 @@ from rpk.declarative.session import Session
 from rpk.declarative.source import Source
 from rpk.declarative.steps import Plan, Step
 from rpk.declarative.views import summary
+from rpk.declarative.written_secrets import WrittenSecrets
 from rpk.out.errors import RpkError
 from rpk.system import files
 
 
-def reconcile(run: Run, settings: AgentSettings, cache: CommitCache, *, apply: bool) -> Status:
+def reconcile(
+    run: Run, settings: AgentSettings, cache: CommitCache, written: WrittenSecrets, *, apply: bool
+) -> Status:
     """Pull the cluster file, plan, and optionally apply it. Errors are returned in the status, not raised."""
     status, hosts = Status(), None
 
@@ -37,7 +40,7 @@ def reconcile(run: Run, settings: AgentSettings, cache: CommitCache, *, apply: b
                 run, settings, source.deployment, source.desired.cluster_id, status, apply=apply
             )
         if cluster := hosts.cluster if hosts else run:
-            _reconcile_objects(cluster, settings, source, status, apply=apply)
+            _reconcile_objects(cluster, settings, source, written, status, apply=apply)
     except RpkError as error:
         status.error = error
     if hosts:
@@ -49,30 +52,30 @@ def reconcile(run: Run, settings: AgentSettings, cache: CommitCache, *, apply: b
 
 
 def _reconcile_objects(
-    run: Run, settings: AgentSettings, source: Source, status: Status, *, apply: bool
+    run: Run, settings: AgentSettings, source: Source, written: WrittenSecrets, status: Status, *, apply: bool
 ) -> None:
     def on_result(step: Step, error: RpkError | None) -> None:
         if error is None:
             status.applied.append(step)
 
     status.stage = "plan"
-    session = Session(run, source, prune=settings.file.allow.prune)
+    session = Session(run, source, prune=settings.file.allow.prune, written=written)
     status.cluster_id, status.drift = session.observed.cluster_id, list(session.plan.steps)
     status.notes, status.mistakes = _notes(session.plan), set(session.plan.mistakes)
     session.check()
-    if apply and session.plan.steps:
+    if apply and session.plan.writes:
         status.stage = "apply"
-        saved = Path(session.save_revert_file())
+        saved = Path(session.save_revert_file()) if session.plan.steps else None
         try:
             outcome = session.apply(on_result)
         finally:
-            if not _remove_if_duplicate(saved):
+            if saved and not _remove_if_duplicate(saved):
                 run.out.notice(f"saved the file that reverts revision {status.revision} as {saved}")
         status.notes = _notes(session.plan)
         done = {(step.kind, step.action, step.key) for step in (*status.applied, *outcome.skipped)}
         left = [step for step in session.plan.steps if (step.kind, step.action, step.key) not in done]
         status.drift = left or outcome.remaining
-        status.error = None if outcome.is_moving else outcome.failure(len(session.plan.steps))
+        status.error = None if outcome.is_moving else outcome.failure(len(session.plan.writes))
 
 
 def _notes(plan: Plan) -> list[str]:

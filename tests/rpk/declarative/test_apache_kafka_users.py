@@ -63,20 +63,19 @@ def test_a_user_with_both_mechanisms_is_changed_and_deleted(rpk, kafka, monkeypa
     if command == "apply":
         monkeypatch.setenv("PASSWORD", "a long password")
         text = f"users: [{{name: {changed}, password: {{env: PASSWORD}}, mechanism: SCRAM-SHA-512}}]"
-        cluster(rpk, "apply", f"{text}\nabsent: {{users: [{leaver}]}}", "--prune", "--update-secrets")
+        cluster(rpk, "apply", f"{text}\nabsent: {{users: [{leaver}]}}", "--prune")
     else:
         update = "security", "user", "update", changed, "--new-password", "a long password"
         assert "--mechanism" in rpk(*update, status=2).stderr
         rpk(*update, "--mechanism", "SCRAM-SHA-512")
         rpk("security", "user", "delete", leaver, "--yes")
     # rpk's iteration count shows that the password was replaced.
-    wait_until(lambda: credentials() == {changed: {ScramMechanism.SCRAM_SHA_512: 4096}})
+    kept = BOTH if command == "apply" else [ScramMechanism.SCRAM_SHA_512]  # apply cannot compare the password
+    wait_until(lambda: credentials() == {changed: dict.fromkeys(kept, 4096)})
 
 
 def test_any_principal_type_is_accepted_and_an_inherited_config_is_set(rpk):
     cluster(rpk, "apply", "topics: [t]")
-    text = (
-        "topics: [{name: t, configs: {retention.ms: 7d}}]\nacls: [{principal: 'Role:readers', topics: [t]}]"
-    )
+    text = "topics: [{name: t, configs: {retention.ms: 7d}}]\nacls: [{principal: 'Role:readers', operations: [all], topics: [t]}]"
     assert steps(rpk, "apply", text) == ["update t", "create Role:readers all topic:t"]
     assert steps(rpk, "plan", text) == []

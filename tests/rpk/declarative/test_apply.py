@@ -52,6 +52,7 @@ def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
         validator.validate(yaml.safe_load(text))
         assert "secret" not in text.replace("secrets/", "")
     assert not validator.is_valid({"topics": [{"name": "a", "partition": 1}]})
+    assert not validator.is_valid({"acls": [{"principal": "a", "topics": ["a"]}]})
 
     monkeypatch.setenv("SHOP_PASSWORD", "another secret")
     Path("mask.js").write_text("export default () => null")
@@ -87,9 +88,9 @@ def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
         ("prune: {quotas: [shop-]}\n...", "3: prune.quotas[0]: does not say whose quotas"),
         ("absent: {properties: [no_such]}", "3: absent.properties[0]: unknown cluster property"),
         ("absent: {topics: [never]}", "3: absent.topics[0]: never is also declared"),
-        ("acls: [{principal: u, topics: [t], host: a.example.com}]", "3: acls[0].host: is not an IP address"),
+        ("acls: [{principal: u, operations: [all], topics: [t], host: a.example.com}]", "3: acls[0].host: is not an IP address"),
         ("quotas:\n- {ip: '::1', limits: {connection_creation_rate: 1}}\n- {ip: '0::1', limits: {connection_creation_rate: 2}}", "5: quotas[1]: ip=::1 is listed twice"),
-        ("acls: [{principal: u, topics: []}]", "3: acls[0]: specifies no topics"),
+        ("acls: [{principal: u, operations: [all], topics: []}]", "3: acls[0]: specifies no topics"),
     ],
 )  # fmt: skip
 def test_a_bad_file_changes_nothing_and_is_reported_with_its_line(rpk, text, expected_error):
@@ -105,7 +106,7 @@ def check_pruning(rpk):
     """Check pruning by prefix. Shared by the bundled broker and Apache Kafka tests."""
     first = """
 topics: [p.old, p.x-changelog, q.foreign, {name: p.kept, configs: {retention.ms: -1, min.cleanable.dirty.ratio: 0.50}}]
-acls: [{principal: p-app, topics: [p.old, p.kept], operations: [read]}, {principal: q-app, cluster: true}]
+acls: [{principal: p-app, topics: [p.old, p.kept], operations: [read]}, {principal: q-app, operations: [all], cluster: true}]
 quotas: [{client_id: p-app, limits: {producer_byte_rate: 1MiB, consumer_byte_rate: 1MiB}}]
 users: [{name: p-app, password: a-password}]
 """
@@ -174,7 +175,7 @@ absent: {topics: [replaced]}
 
 
 def test_addresses_in_apache_kafkas_spelling_apply_converge_and_delete(rpk):
-    acl = "{principal: six, topics: [t], host: '2001:DB8:0:0:0:0:0:1'}"
+    acl = "{principal: six, operations: [all], topics: [t], host: '2001:DB8:0:0:0:0:0:1'}"
     ip = "ip: '2001:db8:0:0:0:0:0:2'"
     text = f"acls: [{acl}]\nquotas: [{{{ip}, limits: {{connection_creation_rate: 9}}}}]"
     objects = ["User:six all topic:t from 2001:db8::1", "ip=2001:db8::2"]
@@ -332,7 +333,7 @@ def test_url_credentials_are_never_shown_and_survive_export_and_import(rpk, brok
     shown += [cluster(rpk, "apply", file), rpk("cluster", "config", "get", name), rpk("cluster", "export")]
     version = set_url()
     assert steps(rpk, "plan", shown[-1].stdout) == steps(rpk, "plan", file) == []
-    assert len(steps(rpk, "plan", file, "--update-secrets")) == 1
+    assert steps(rpk, "apply", file) == []
     exported = rpk("cluster", "config", "export").stdout
     assert "https://[secret]@catalog.invalid/v1?token=[secret]" in exported
     assert "hunter" not in exported + "".join(each.stdout + each.stderr for each in shown)
@@ -373,8 +374,8 @@ def test_a_user_with_both_mechanisms_is_changed_and_deleted(rpk, monkeypatch, co
 
     text = "users: [{name: changed, password: {env: PASSWORD}}]"
     monkeypatch.setenv("PASSWORD", "another long password")
-    assert "SCRAM-SHA-256, SCRAM-SHA-512" in cluster(rpk, "apply", text, "--update-secrets").stdout
-    assert "SCRAM-SHA-512" not in cluster(rpk, "plan", text, "--update-secrets").stdout
+    assert steps(rpk, "apply", text) == ["update changed"]
+    assert steps(rpk, "plan", text) == []
     cluster(rpk, "apply", "absent: {users: [changed]}", "--prune")
 
 

@@ -4,7 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from rpk.client.kafka.acls import Acl
 from rpk.declarative.planner import plan
+from rpk.declarative.rendering import revert_file
 from rpk.declarative.state import Desired, Observed, Topic
 
 MODE, READ, MIN_ISR = "redpanda.storage.mode", "redpanda.remote.read", "min.insync.replicas"
@@ -40,6 +42,16 @@ def test_turning_off_object_storage():
     observed = Observed(effective={"cloud_storage_enabled": True})
     (warning,) = plan(Desired(properties={"cloud_storage_enabled": False}), observed).mistakes
     assert "only in object storage" in warning
+
+
+@pytest.mark.parametrize(("name", "pattern"), [("pay.*", "literal"), ("*", "prefixed")])
+def test_a_denial_that_can_match_no_topic_is_refused_and_never_restored(name, pattern):
+    acls = {Acl("topic", name, pattern, "User:intern", "*", "read", "deny"): None}
+    (refusal,) = plan(Desired(acls=acls), Observed()).refusals
+    assert "not a wildcard" in refusal.problem
+    assert not plan(Desired(acls=acls), Observed(acls=acls)).refusals
+    desired, observed = Desired(prefixes={"acls": ("*",)}), Observed(acls=acls)
+    assert revert_file(plan(desired, observed, prune=True).steps, desired, observed) == {}
 
 
 @pytest.mark.integration
