@@ -191,7 +191,8 @@ class Cutover:
         importer.refresh_all(self._interrupt, dry_run=dry_run)
         self._check_stopped()
         importer.renew()
-        self.groups = read_groups(importer.source, importer.topics.active)
+        groups = read_groups(importer.source, importer.topics.active)
+        self.groups = share_groups.with_drained_at_end(groups, importer.originals)
         self._present = read_groups(importer.destination, importer.topics.active)
         values: dict[tuple[str, object], object] = {
             **{

@@ -18,6 +18,23 @@ if TYPE_CHECKING:
     from rpk.topic.migration.importer import Importer
 
 
+def with_drained_at_end(source: Groups, extents: Mapping[TopicPartition, Extent]) -> Groups:
+    """Move each start offset without lag to the end. Apache Kafka reports the one before the last acknowledgement.
+
+    The lag must have been reported after `extents` were read.
+    """
+    drained = {
+        name: {
+            key: each._replace(offset=max(each.offset, extents[key].end))
+            if each.lag == 0 and key in extents
+            else each
+            for key, each in source.offsets[name].items()
+        }
+        for name in source.moved_share_groups
+    }
+    return source._replace(offsets=source.offsets | drained)
+
+
 def redeliveries(run: Run, source: Groups, extents: Mapping[TopicPartition, Extent]) -> Iterator[Obstacle]:
     """Yield each stopped group that has finished records after its start offset. No request can copy their state.
 
@@ -34,8 +51,8 @@ def redeliveries(run: Run, source: Groups, extents: Mapping[TopicPartition, Exte
         if starts:
             seek = command_line(run, "group", "seek", name, "--to-offset", ",".join(starts))
             yield Obstacle(
-                f"share group {name} would get {finished} finished record(s) again, because unfinished ones precede them",
-                f"let its consumers finish those in the source, or accept the redelivery with {seek}",
+                f"share group {name} would get {finished} finished record(s) again, because they follow its start offset",
+                f"let its consumers finish all records in the source, or accept the redelivery with {seek}",
             )
 
 
