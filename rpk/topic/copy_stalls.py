@@ -22,6 +22,8 @@ REPORT_AFTER_S = 3.0
 REPEAT_S = 30.0
 OVERDUE_S = 60.0
 """The default transaction.timeout.ms. Shorter transactions are reported only on a terminal."""
+THROTTLED_S = 20.0
+"""A quota whose delays add up to less is reported only on a terminal."""
 
 
 class _Failure(NamedTuple):
@@ -55,6 +57,7 @@ class Stalls:
         self._positions: dict[TopicPartition, int] = {}
         self._failures: dict[TopicPartition, _Failure] = {}
         self._open_since_s: dict[TopicPartition, float] = {}
+        self._throttled_ms: dict[str, int] = {}
         self._warned_s: dict[object, float] = {}
 
     def fail(self, key: TopicPartition, error: RpkError) -> float:
@@ -101,8 +104,9 @@ class Stalls:
             self._warn(error.name, f"the copy makes no progress: {_text(error)}")
 
     def throttled(self, client: KafkaClient, cluster: str, quota: str, delay_ms: int) -> None:
-        """Warn on a terminal if a quota of the source or the destination has delayed a request."""
-        if delay_ms and self._out.is_attended:
+        """Warn if a quota of the source or the destination has delayed a request."""
+        total_ms = self._throttled_ms[quota] = self._throttled_ms.get(quota, 0) + delay_ms
+        if delay_ms and (self._out.is_attended or total_ms >= THROTTLED_S * 1000):
             settings = client.settings
             # No other quota takes precedence over one for a user and a client ID.
             command = ["rpk", "cluster", "quotas", "alter", "--add", f"{quota}=1000000000"]

@@ -1,12 +1,18 @@
-"""The parts of a cutover's checks that need no cluster."""
+"""The parts of a migration's checks that need no cluster."""
 
 import random
+from types import SimpleNamespace
 
 import pytest
 
 from rpk.client.kafka.acls import Acl
+from rpk.client.kafka.groups import Committed
+from rpk.topic.copy_reader import Extent
+from rpk.topic.copy_stalls import Stalls
 from rpk.topic.migration import key_set
 from rpk.topic.migration.denials import is_present, needed
+from rpk.topic.migration.groups import Groups
+from rpk.topic.migration.share_groups import with_drained_at_end
 
 DENIAL = Acl("topic", "pay", "literal", "User:bob", "*", "read", "deny")
 GRANT = DENIAL._replace(permission="allow")
@@ -48,3 +54,19 @@ def test_a_key_set_counts_exactly_beyond_its_memory_limit(monkeypatch):
         assert len(keys) == len(model)
     keys.clear()
     assert not keys
+
+
+@pytest.mark.parametrize(("lag", "start"), [(0, 9), (1, 4), (None, 4)])
+def test_a_share_group_without_lag_starts_at_the_end(lag, start):
+    key = ("jobs", 0)
+    groups = Groups({"g": {key: Committed(4, 0, "", lag)}}, set(), set(), {"g"}, {"g"})
+    assert with_drained_at_end(groups, {key: Extent(0, 9, 9)}).offsets["g"][key].offset == start
+
+
+def test_a_script_is_warned_of_a_quota_once_its_delays_add_up():
+    warnings = []
+    stalls = Stalls(SimpleNamespace(is_attended=False, warning=warnings.append))
+    client = SimpleNamespace(principal="User:app", settings=SimpleNamespace(client_id="rpk", profile=""))
+    for expected in (0, 1):
+        stalls.throttled(client, "destination", "producer_byte_rate", 12_000)
+        assert len(warnings) == expected
