@@ -129,7 +129,7 @@ def _create(
     if (transform := state.transforms.on_write(topic.name)) and on_write_conflict(topic.name, configs):
         raise TopicChangeRefused(
             ErrorCode.INVALID_CONFIG,
-            f"topic {topic.name} has the on-write transform {transform.name}, so it cannot be a cloud topic, an import "
+            f"topic {topic.name} has the on-write transform {transform.name}, so it cannot be a cloud topic "
             "or a read replica: change its configs, or delete the transform",
         )
     requested = configs.pop(REPLICATION_FACTOR, None)

@@ -26,7 +26,6 @@ from engine.controller.tables.versions import ON_WRITE, ON_WRITE_BEFORE_TOPIC
 from engine.model.host_port import host_and_port
 from engine.model.topic_config import STORAGE_MODE
 from engine.model.topic_name import SYSTEM_TOPICS, topic_name_error
-from engine.model.topic_properties import IMPORT_SOURCE
 
 NAME_BYTES_MAX = 128
 OUTPUTS_MAX = 8
@@ -161,8 +160,6 @@ def _definition_error(new: Transform) -> str | None:
 
 def on_write_conflict(name: str, configs: Mapping[str, str]) -> str | None:
     """Return why a topic with these configs cannot have an on-write transform, or None."""
-    if IMPORT_SOURCE in configs:
-        return f"{name} is being imported: finish with rpk topic cutover first"
     if configs.get(STORAGE_MODE) == "cloud":
         return f"a topic with {STORAGE_MODE}=cloud cannot have an on-write transform; use a tiered topic"
     if READ_REPLICA in configs:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.leaders import call_brokers
-from rpk.out.errors import RpkError
+from rpk.out.errors import RpkError, UsageError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -129,7 +129,28 @@ class Configs:
     def alter(
         self, kind: int, changes: Mapping[str, Sequence[Change]], *, validate_only: bool = False
     ) -> dict[str, RpkError | None]:
-        """Apply changes by resource name."""
+        """Apply changes by resource name. Raises UsageError for one that would skip the checks of a cutover."""
+        from engine.model.topic_properties import IMPORT_SOURCE
+
+        for name, requested in changes.items():
+            if kind == TOPIC and any(each[:2] == (IMPORT_SOURCE, DELETE) for each in requested):
+                raise UsageError(
+                    f"cannot delete {IMPORT_SOURCE} of topic {name}",
+                    cause="the topic would become writable without its groups, transform and ACLs being checked",
+                    hint=f"rpk topic cutover {name} --to-profile NAME, with --force if the source is gone",
+                )
+        return self._alter(kind, changes, validate_only=validate_only)
+
+    def end_imports(self, topics: Sequence[str]) -> dict[str, RpkError | None]:
+        """Make imported topics writable."""
+        from engine.model.topic_properties import IMPORT_SOURCE
+
+        changes = {name: [Change(IMPORT_SOURCE, DELETE)] for name in topics}
+        return self._alter(TOPIC, changes, validate_only=False)
+
+    def _alter(
+        self, kind: int, changes: Mapping[str, Sequence[Change]], *, validate_only: bool
+    ) -> dict[str, RpkError | None]:
         from rpk.client import unknown_outcome
 
         action = "altering configurations"

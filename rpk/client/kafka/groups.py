@@ -247,9 +247,10 @@ class Groups:
         )
         return _start_offsets(response.groups[0].topics)
 
-    def _set_share_offsets(
+    def set_share_offsets(
         self, group: str, offsets: Mapping[TopicPartition, int]
     ) -> dict[TopicPartition, RpkError | None]:
+        """Set the start offsets of an empty or new share group, and return each partition's error."""
         response = self._at_coordinator(
             group,
             "AlterShareGroupOffsets",
@@ -292,7 +293,7 @@ class Groups:
         described first.
         """
         if group in self._share_groups:
-            return self._set_share_offsets(group, offsets)
+            return self.set_share_offsets(group, offsets)
         response = self._at_coordinator(
             group,
             "OffsetCommit",
@@ -477,7 +478,11 @@ def _first_retriable(codes: Iterable[int]) -> int:
 def _start_offsets(topics: Iterable[Message]) -> GroupOffsets:
     """Convert a share group's entry of a DescribeShareGroupOffsets response."""
     return {
-        (topic.topic_name, item.partition_index): Committed(
+        (topic.topic_name, item.partition_index): broker_error(
+            item.error_code, f"cannot fetch the start offset of {topic.topic_name}/{item.partition_index}"
+        )
+        if item.error_code
+        else Committed(
             offset=item.start_offset,
             leader_epoch=item.leader_epoch,
             metadata="",
@@ -485,5 +490,5 @@ def _start_offsets(topics: Iterable[Message]) -> GroupOffsets:
         )
         for topic in topics
         for item in topic.partitions
-        if item.start_offset >= 0 and not item.error_code
+        if item.start_offset >= 0 or item.error_code
     }

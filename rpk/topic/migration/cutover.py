@@ -5,8 +5,6 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from engine.model.topic_properties import IMPORT_SOURCE
-from rpk.client.kafka.configs import DELETE, TOPIC, Change
 from rpk.out.errors import OperationFailed, RpkError, TransientError
 from rpk.out.progress import Progress
 from rpk.out.wording import listed
@@ -34,9 +32,7 @@ POLL_S = 0.25
 
 def make_writable(client: KafkaClient, names: Sequence[str]) -> None:
     """End the import mode of topics. Raises RpkError."""
-    raise_first(
-        client.configs.alter(TOPIC, {name: [Change(IMPORT_SOURCE, DELETE)] for name in names}).values()
-    )
+    raise_first(client.configs.end_imports(names).values())
 
     def confirm() -> None:
         if pending := import_sources(client, names):

@@ -79,7 +79,7 @@ def commit_offsets(
             if key not in present or present[key].offset < offset
         }:
             results = (
-                client.groups._set_share_offsets(name, ahead)
+                client.groups.set_share_offsets(name, ahead)
                 if name in source.shared
                 else client.groups.commit(name, ahead, {key: offsets[key].metadata for key in ahead})
             )

@@ -243,7 +243,8 @@ def test_runs_are_idempotent_and_clients_read_across_a_huge_gap(move):
     far = 2**33
     move.rpk("topic create TOPIC -c import.source=test -c retention.ms=-1")
     assert [move.send_run(move.old, *each) for each in ((1, 1), (0, 0), (0, 0), (1, far))] == [1, 0, 0, 0]
-    move.rpk("topic alter-config TOPIC --delete import.source")
+    assert "rpk topic cutover" in move.rpk("topic alter-config TOPIC --delete import.source", status=2)
+    move.rpk("topic cutover TOPIC --to-profile old --force --yes")
     assert move.send_run(move.old, far + 1, far + 1) != 0
     move.copy()
     assert [int(each.split(",")[1]) for each in move.records("new")] == [0, far]
@@ -416,6 +417,14 @@ def test_a_missing_on_write_transform_stops_the_cutover(move, tmp_path):
     assert "lacks the on-write transform" in move.copy()
     (deploy,) = move.refused()
     assert deploy == f"transform deploy FILE --name {move.topic} --on-write {move.topic} --profile new"
+    move.follow(deploy.replace("FILE", str(code)))
+    assert move.produce(move.new, b"early")[0].code() == KafkaError.POLICY_VIOLATION
+    move.rpk("transform delete TOPIC --no-confirm")
+    move.produce(move.old, b"imported")
+    move.cutover()
+    move.produce(move.new, b"card")
+    values = move.rpk(r"topic consume TOPIC -o :end -f %v\n", at="new")
+    assert values.split() == ["masked", "imported", "masked"]
 
 
 @pytest.mark.integration

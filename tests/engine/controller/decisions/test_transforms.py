@@ -55,7 +55,9 @@ def deploy(state, **changes):
     return refusal(state, DeployTransform(transform=replace(MASK, **changes)))
 
 
-def test_an_on_write_transform_may_precede_a_topic_that_can_run_it(state):
+def test_an_on_write_transform_may_precede_a_topic_that_can_run_it(state, monkeypatch):
+    monkeypatch.setattr("engine.controller.decisions.create_topics.check_object_storage", lambda *_: None)
+
     def create(*configs):
         new = NewTopic(name="users", topic_id=UUID(int=50), configs=configs)
         return execute(state, CreateTopics(topics=(new,))).topics[0]
@@ -64,8 +66,9 @@ def test_an_on_write_transform_may_precede_a_topic_that_can_run_it(state):
         assert deploy(state, input_topic=name, output_topics=(name,))
     assert deploy(state, output_topics=("users",)) is None
     assert "already has" in deploy(state, name="second", output_topics=("users",))
-    assert "has the on-write transform mask" in create(("import.source", "other")).message
-    assert create().ok
+    assert "has the on-write transform mask" in create(("redpanda.storage.mode", "cloud")).message
+    assert create(("import.source", "other")).ok
+    assert deploy(state, output_topics=("users",)) is None
 
 
 def test_transform_is_deployed_changed_and_deleted(topics):
