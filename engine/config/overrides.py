@@ -9,6 +9,8 @@ from engine.config.errors import ConfigError
 from engine.config.yaml_file import parse_yaml
 from engine.config.yaml_values import Plain
 
+SECRET_SETS_VARIABLE = "RPK_INTERNAL_SECRET_SETS"
+"""Overrides with secrets, one per line, that `rpk redpanda start` could not save to a read-only file."""
 _SOURCE = "--set"
 _STEP = re.compile(r"([A-Za-z_][A-Za-z0-9_]*)((?:\[\d{1,2}\])*)", re.ASCII)
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from engine.config.errors import InvalidProperty
-from engine.config.url_credentials import mask_setting
+from engine.config.url_credentials import MASK, mask_setting
 from engine.model.config_value import whole_number
 
 PropertyKind: TypeAlias = Literal["string", "integer", "number", "boolean", "array"]
@@ -67,7 +67,8 @@ class ClusterProperty:
             allowed = f" (one of {', '.join(self.enum_values)})"
         elif self.minimum is not None and self.maximum is not None:
             allowed = f" (from {self.minimum} to {self.maximum})"
-        return InvalidProperty(self.name, f"out of range: '{mask_setting(str(raw))[:100]}'{allowed}")
+        shown = MASK if self.is_secret else mask_setting(str(raw))[:100]
+        return InvalidProperty(self.name, f"out of range: '{shown}'{allowed}")
 
     def _example(self) -> str:
         if self.example is not None:

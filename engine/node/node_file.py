@@ -1,6 +1,7 @@
 """Loads and validates redpanda.yaml for the broker process, and logs warnings about it."""
 
 import logging
+import os
 from pathlib import Path
 
 from engine.base.conditions import Kind
@@ -9,6 +10,7 @@ from engine.base.startup import StartFailed, config_failure
 from engine.config.cluster_config import PROPERTY_NAMES
 from engine.config.errors import ConfigError
 from engine.config.node_config import NodeConfig, load_node_config
+from engine.config.overrides import SECRET_SETS_VARIABLE
 from engine.node import file_owners
 from engine.node.arguments import Arguments
 from engine.node.checks import reject_unsupported, unused_section_warnings
@@ -38,10 +40,9 @@ def load_node_file(arguments: Arguments) -> NodeConfig:
     """Load redpanda.yaml with the --set overrides, and reject unsupported settings. Raises `StartFailed`."""
     if arguments.config_file is None:
         raise StartFailed("--redpanda-cfg is missing; give the path of redpanda.yaml", ExitCode.USAGE)
+    sets = (*os.environ.get(SECRET_SETS_VARIABLE, "").splitlines(), *arguments.sets)
     try:
-        config = load_node_config(
-            Path(arguments.config_file), sets=arguments.sets, cluster_names=PROPERTY_NAMES
-        )
+        config = load_node_config(Path(arguments.config_file), sets=sets, cluster_names=PROPERTY_NAMES)
         reject_unsupported(config)
     except ConfigError as error:
         raise config_failure(error) from error

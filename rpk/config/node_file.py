@@ -10,7 +10,9 @@ import re
 from itertools import pairwise
 from typing import Any
 
-from rpk.config import yaml_file
+from rpk.config import settings_file, yaml_file
+from rpk.config.node_check import DATA_DIRECTORY
+from rpk.config.redact import is_secret_key
 from rpk.config.scalars import as_bool, as_int, as_text
 from rpk.out.errors import ConfigError, UsageError
 from rpk.system import files
@@ -38,6 +40,7 @@ class NodeFile:
         self._document = document
         self._yaml = yaml
         self._changed = False
+        self._first_data_directory = self.get("redpanda.data_directory")
 
     @classmethod
     def load(cls, path: str, *, required: bool = False) -> NodeFile:
@@ -129,11 +132,23 @@ class NodeFile:
         return out.getvalue()
 
     def save(self) -> bool:
-        """Write any changes atomically, preserving owner and mode. Return whether the file changed."""
+        """Write any changes atomically, and return whether the file changed.
+
+        The owner and mode are preserved, except that a file with a secret is closed to all users but the broker's.
+        """
         if not self._changed:
             return False
         self._changed = False
-        return files.write_text(self.path, self.text(), mode=FILE_MODE)
+        return settings_file.write(
+            self.path, self.text(), _plain(self._document), mode=FILE_MODE, reading_group=self._broker_group
+        )
+
+    def _broker_group(self) -> int | None:
+        from rpk.system import accounts
+
+        # A directory that was just set may not exist yet.
+        directories = (self.get("redpanda.data_directory"), self._first_data_directory)
+        return accounts.broker_group(self.path, [str(each or DATA_DIRECTORY) for each in directories])
 
     def _ensure_child(self, node: Node, step: Step, following: Step, key: str) -> Node:
         """Return the child of `node` at `step`, creating it if it is missing."""
@@ -185,8 +200,15 @@ def parse_value(text: str, option_name: str) -> Node:
     try:
         value = yaml_file.parse(text, option_name)
     except ConfigError as error:
-        raise UsageError(f"{option_name}: the value is not valid YAML", cause=error.cause) from error
-    return value if text.lstrip().startswith(("'", '"')) else _typed(option_name, value)
+        message = f"{option_name}: the value is not valid YAML"
+        if is_secret_key(_key_of(option_name)):  # the parser's message may quote the value
+            raise UsageError(message, hint="put it in YAML quotes, as in \"'VALUE'\"") from None
+        raise UsageError(message, cause=error.cause) from error
+    return value if text.lstrip().startswith(("'", '"')) else _typed(_key_of(option_name), value)
+
+
+def _key_of(option_name: str) -> str:
+    return option_name.rpartition(" ")[2]
 
 
 def _typed(key: str, value: object) -> object:
@@ -197,7 +219,7 @@ def _typed(key: str, value: object) -> object:
         return {name: _typed(name, item) for name, item in value.items()}
     if isinstance(value, list):
         return [_typed(key, item) for item in value]
-    if value is None or _TEXT_KEY.search(key):
+    if value is None or _TEXT_KEY.search(key) or is_secret_key(key):
         return None if value is None else as_text(value)
     if as_text(value).lower() in ("true", "false"):
         return as_bool(value)

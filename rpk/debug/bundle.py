@@ -16,6 +16,7 @@ from typer import Option
 
 from rpk.config import rpk_yaml
 from rpk.config.durations import parse_duration
+from rpk.config.keys import KEYS
 from rpk.config.node_file import NodeFile
 from rpk.config.redact import without_secrets
 from rpk.config.run import Run, current
@@ -246,7 +247,7 @@ class _Bundle:
     def settings(self) -> None:
         """Add redpanda.yaml and rpk.yaml, and register their secrets for redaction in all later files."""
         run = self._run
-        self._scrubber.learn({key: run.settings.text(key) for key in ("pass", "registry.pass")})
+        self._scrubber.learn({key.name: run.settings.text(key.name) for key in KEYS if key.secret})
         read = {
             "rpk.yaml": paths.rpk_yaml(run.environment),
             "redpanda.yaml": paths.redpanda_yaml(run.environment),

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from urllib.parse import quote
 
-from engine.config.url_credentials import secrets_of
-from rpk.config.redact import is_secret_key, redact_text
+from rpk.config.redact import redact_text, secret_values
 from rpk.config.settings import SECRET_SHOWN
 
 SECRET_LENGTH_MIN = 4
@@ -31,7 +30,7 @@ class Scrubber:
 
     def learn(self, document: object) -> None:
         """Register the values of a document's secret keys and its URL credentials, also JSON- and URL-encoded."""
-        for text in _secrets(document):
+        for text in secret_values(document):
             if len(text) >= SECRET_LENGTH_MIN:
                 self._known |= {text, quote(text, safe=""), *(json.dumps(text, ensure_ascii=encoded)[1:-1] for encoded in (True, False))}  # fmt: skip
 
@@ -54,17 +53,3 @@ def without_transform_secrets(listed: object) -> object:
             for key, value in listed.items()
         }
     return listed
-
-
-def _secrets(document: object) -> Iterator[str]:
-    if isinstance(document, Mapping):
-        for key, value in document.items():
-            if isinstance(value, Mapping | list):
-                yield from _secrets(value)
-            elif value is not None:
-                yield from [str(value)] if is_secret_key(str(key)) else secrets_of(str(value))
-    elif isinstance(document, list):
-        for item in document:
-            yield from _secrets(item)
-    elif isinstance(document, str):
-        yield from secrets_of(document)

@@ -28,7 +28,7 @@ def command(
 ) -> None:
     """Print redpanda.yaml, or the settings of a running broker.
 
-    Prints YAML without comments or passwords. With --host, prints the broker's `redpanda` section, including
+    Prints YAML without comments or secrets. With --host, prints the broker's `redpanda` section, including
     defaults.
     """
     run = current()

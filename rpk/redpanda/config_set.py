@@ -11,6 +11,7 @@ from rpk.config.known_names import node_keys
 from rpk.config.node_check import check_edit
 from rpk.config.node_file import NodeFile, parse_value
 from rpk.config.parameters import VERBATIM
+from rpk.config.redact import redact_changes
 from rpk.config.run import current
 from rpk.out.errors import UsageError
 from rpk.out.output import DONE_FIELDS
@@ -57,11 +58,11 @@ def command(
     """Set keys in redpanda.yaml.
 
     Values are YAML, and invalid values are rejected. An incomplete file is saved with a warning. Changes take
-    effect when the broker restarts.
+    effect when the broker restarts. A file with a secret is closed to all users but its owner and the broker's.
     """
     run = current()
     file = NodeFile.load(run.options.config or paths.redpanda_yaml(run.environment))
-    changes = []
+    changes: list[dict[str, object]] = []
     edits = pairs(words)
     for key, raw in edits:
         value = parse_value(raw, key)
@@ -73,6 +74,7 @@ def command(
     if changed:
         warn_if_outdated(run.out, file.path)
     verb = "Would change" if dry_run else ("Changed" if changed else "Nothing to change in")
+    changes = redact_changes(changes)
     if dry_run:
         run.out.changes(changes)
     run.out.done(f"{verb} {file.path}.", silent=True, changes=changes)

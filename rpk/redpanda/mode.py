@@ -45,7 +45,7 @@ def command(
     --smp auto saves one shard per physical core that is not reserved for interrupts, limited by the CPU quota,
     by 512 MiB of memory per shard, and to 128. A host that already has rpk.smp or data keeps its count.
 
-    Comments, unknown keys, ownership and permissions are preserved. The file is written only if it changes.
+    Comments, unknown keys and the owner are preserved. The file is written only if it changes.
     """
     run = current()
     name = mode_named(mode)

@@ -39,7 +39,7 @@ OUTPUT = {
     "user": "string",
     "changed": "boolean",
 }
-USER = "redpanda"
+USER = accounts.BROKER_USER
 HOME = "/var/lib/redpanda"
 _USER_NAME = re.compile(r"[a-z_][a-z0-9_-]{0,30}")
 
@@ -107,6 +107,8 @@ def command(
     ballast = os.path.basename(str(file.get("rpk.ballast_file_path") or BALLAST_NAME))
     accounts.ensure_owned_directory(directory, user, ignored=(ballast,))
     accounts.grant_read(path, user)
+    if os.path.exists(first_properties := os.path.join(os.path.dirname(path), ".bootstrap.yaml")):
+        accounts.grant_read(first_properties, user)
     if (
         (secret := file.get("redpanda.join_secret_file"))
         and os.path.isabs(str(secret))

@@ -16,6 +16,7 @@ from typer import Context, Option
 
 from rpk.config.node_check import DATA_DIRECTORY, check
 from rpk.config.node_file import NodeFile, parse_value
+from rpk.config.redact import redact_arguments, redact_changes, secret_values
 from rpk.config.run import Run, current
 from rpk.config.scalars import as_bool
 from rpk.config.yaml_file import parse_mapping, read_mapping
@@ -206,7 +207,7 @@ def command(
         smp_word = container_shard_count(run, file, smp_word, context.args)
     if dry_run:
         tuned = preparation.TunedSettings()
-        unsaved: list[str] = []
+        unsaved: list[dict[str, object]] = []
     else:
         unsaved = save(run, file, name)
         tuned = prepare(run, path, file, mode=mode, tune=tune, host_check=host_check)
@@ -235,14 +236,16 @@ def command(
         )
         if join_token_file is not None:
             arguments.append(f"--join-token-file={os.path.abspath(join_token_file)}")
-        line = engines.bundled_command(path, [*unsaved, *arguments])
+        public = [each for each in unsaved if not _has_secret(each)]
+        line = engines.bundled_command(path, [*set_flags(public), *arguments])
         if dry_run and (user := run.environment.get(start_check.USER_VARIABLE)):
-            flags = [f"--redpanda-cfg={os.path.abspath(path)}", *unsaved_flags(file), *arguments]
+            planned = set_flags(redact_changes(unsaved_changes(file)))
+            flags = [f"--redpanda-cfg={os.path.abspath(path)}", *planned, *arguments]
             start_check.check_as(run, user, flags)
     if dry_run:
         show(run, file, line)
     else:
-        exec_broker(run, line)
+        exec_broker(run, line, secret_changes=[each for each in unsaved if _has_secret(each)])
 
 
 def set_listeners(
@@ -358,8 +361,8 @@ def apply(file: NodeFile, text: str, *, is_container: bool = False) -> None:
     )
 
 
-def save(run: Run, file: NodeFile, engine: str) -> list[str]:
-    """Save the file. If it is read-only, return the changes as flags for the bundled engine instead.
+def save(run: Run, file: NodeFile, engine: str) -> list[dict[str, object]]:
+    """Save the file. If it is read-only, return the changes to pass to the bundled engine instead.
 
     Raises OperationFailed if neither is possible.
     """
@@ -368,16 +371,24 @@ def save(run: Run, file: NodeFile, engine: str) -> list[str]:
     except OperationFailed as error:
         if engine == engines.BUNDLED and os.access(file.path, os.R_OK):
             run.out.warning(f"cannot write {file.path}: the flags apply to this start only")
-            return unsaved_flags(file)
+            return unsaved_changes(file)
         elsewhere = "specify another file with --config FILE"
         error.hint = f"{error.hint}; {elsewhere}" if error.hint else elsewhere
         raise
     return []
 
 
-def unsaved_flags(file: NodeFile) -> list[str]:
-    """Return the bundled engine's flags for the changes that the file on disk lacks."""
-    return [f"--set={each['key']}={json.dumps(each['new'])}" for each in unsaved_changes(file)]
+def set_flags(changes: Sequence[Mapping[str, object]]) -> list[str]:
+    """Return the bundled engine's flags for changes that the file on disk lacks."""
+    return [f"--set={_assignment(each)}" for each in changes]
+
+
+def _assignment(change: Mapping[str, object]) -> str:
+    return f"{change['key']}={json.dumps(change['new'])}"
+
+
+def _has_secret(change: Mapping[str, object]) -> bool:
+    return any(secret_values({change["key"]: change["new"]}))
 
 
 def unsaved_changes(file: NodeFile) -> list[dict[str, object]]:
@@ -437,7 +448,7 @@ def broker_arguments(
 
 def show(run: Run, file: NodeFile, line: list[str]) -> None:
     """Print the dry run's result: the keys that would be saved and the command that would run."""
-    changes = unsaved_changes(file)
+    changes, line = redact_changes(unsaved_changes(file)), redact_arguments(line)
     shown = [
         f"Would save to {file.path}: {each['key']}: {_format_value(each['old'])} -> {_format_value(each['new'])}"
         for each in changes
@@ -447,14 +458,19 @@ def show(run: Run, file: NodeFile, line: list[str]) -> None:
     run.out.document(data, Text(*shown, sentence))
 
 
-def exec_broker(run: Run, line: list[str]) -> None:
-    """Replace this process by the broker."""
-    run.debug("exec " + " ".join(line))
+def exec_broker(run: Run, line: list[str], *, secret_changes: Sequence[Mapping[str, object]] = ()) -> None:
+    """Replace this process by the broker. Every user can read its command line, so secrets go in its environment."""
+    environment = dict(run.environment)
+    if secret_changes:
+        from engine.config.overrides import SECRET_SETS_VARIABLE
+
+        environment[SECRET_SETS_VARIABLE] = "\n".join(map(_assignment, secret_changes))
+    run.debug("exec " + " ".join(redact_arguments(line)))
     run.out.release_warnings()
     run.out.flush()
     sys.stderr.flush()
     try:
-        os.execve(line[0], line, dict(run.environment))
+        os.execve(line[0], line, environment)
     except OSError as error:
         raise OperationFailed("the broker could not be started", cause=str(error)) from error
 

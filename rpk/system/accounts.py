@@ -14,9 +14,11 @@ from typing import Any
 
 from rpk.out.errors import OperationFailed
 from rpk.out.fix import shell_fix
+from rpk.system import files
 
 VERIFY_TIMEOUT_S = 60.0
 SETTINGS = "/etc/redpanda"
+BROKER_USER = "redpanda"
 LOST_AND_FOUND = "lost+found"
 """The directory that a new ext4 file system contains."""
 
@@ -87,15 +89,59 @@ def _reading_group(account: pwd.struct_passwd) -> int:
     That is its primary group, unless other users have it too, as with nogroup. Then it is the group of the user's
     name, which is created if necessary.
     """
-    name, primary = account.pw_name, account.pw_gid
-    members = {each.pw_name for each in pwd.getpwall() if each.pw_gid == primary}
-    with contextlib.suppress(KeyError):
-        members.update(grp.getgrgid(primary).gr_mem)
-    if members <= {name}:
-        return primary
+    name = account.pw_name
+    if _has_own_group(account):
+        return account.pw_gid
     if _group_id(name) is None:
         _run(["groupadd", "--system", name], f"cannot create the group {name}")
     return grp.getgrnam(name).gr_gid
+
+
+def _has_own_group(account: pwd.struct_passwd) -> bool:
+    members = {each.pw_name for each in pwd.getpwall() if each.pw_gid == account.pw_gid}
+    with contextlib.suppress(KeyError):
+        members.update(grp.getgrgid(account.pw_gid).gr_mem)
+    return members <= {account.pw_name}
+
+
+def broker_group(path: str, data_directories: Sequence[str]) -> int | None:
+    """Return the group through which the broker can read its settings file once that is closed to other users.
+
+    Return None if it needs none. The broker's user is the owner of its data directory. Raises NotPrivate if closing
+    the file would lock that user out.
+    """
+    owner = _broker_ids(path, data_directories)
+    exists = os.path.exists(path)
+    if owner is None or owner[0] == (os.stat(path).st_uid if exists else os.geteuid()):
+        return None
+    try:
+        account = pwd.getpwuid(owner[0])
+    except KeyError:  # a container's user
+        return owner[1]
+    # The service has the group of its user's name; see `group_setting`.
+    group = account.pw_gid if _has_own_group(account) else _group_id(account.pw_name)
+    if group is None and files.is_open_to_others(path):
+        raise files.NotPrivate(
+            f"cannot close {path} to other users, so nothing was written to it",
+            cause=f"the broker's user {account.pw_name} has no group of its own",
+            hint=f"run chmod 600 {shlex.quote(path)}, repeat this command, then run rpk redpanda service install "
+            f"--user {account.pw_name}",
+        )
+    return group
+
+
+def _broker_ids(path: str, data_directories: Sequence[str]) -> tuple[int, int] | None:
+    """Return the user and group ID of the broker, or None if it is root or has no user yet."""
+    for directory in data_directories:
+        with contextlib.suppress(OSError, ValueError):
+            status = os.stat(directory)
+            if status.st_uid:
+                return status.st_uid, status.st_gid
+    if os.path.dirname(os.path.abspath(path)) == SETTINGS:
+        with contextlib.suppress(KeyError):
+            account = pwd.getpwnam(BROKER_USER)
+            return account.pw_uid, account.pw_gid
+    return None
 
 
 def ensure_owned_directory(path: str, user: str, *, ignored: Collection[str] = ()) -> None:

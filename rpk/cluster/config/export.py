@@ -35,5 +35,5 @@ def command(
     if not filename:
         run.out.raw(text)
         return
-    files.write_text(filename, text)
+    files.update_text(filename, text)
     run.out.done(f"Wrote configuration to file {filename!r}.", file=filename, properties=current_values)

@@ -91,7 +91,8 @@ def apply_and_report(
     if client.dry_run:
         defaults = {name: client.config.schema()[name].get("default") for name in removes}
         edited = {edit.name: edit.applied_to(after.get(edit.name)) for edit in edits}
-        after = {**after, **upserts, **defaults, **edited}
+        planned = {name: _shown(client.config.schema(), name, value) for name, value in upserts.items()}
+        after = {**after, **planned, **defaults, **edited}
     rows = [
         {"property": name, "prior": mask_setting(before.get(name)), "new": mask_setting(after.get(name))}
         for name in (*upserts, *(edit.name for edit in edits), *removes)
@@ -126,6 +127,11 @@ def apply_and_report(
         and not client.dry_run
     ):
         _check_bucket_access(run, client, version)
+
+
+def _shown(schema: Mapping[str, Mapping[str, Any]], name: str, value: Json) -> Json:
+    """Return a value as the cluster will show it."""
+    return SECRET if value is not None and schema.get(name, {}).get("is_secret") else value
 
 
 def _check_bucket_access(run: Run, client: AdminClient, version: int) -> None:

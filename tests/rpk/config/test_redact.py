@@ -2,6 +2,7 @@
 
 import pytest
 
+from engine.config.cluster_config import CLUSTER_PROPERTIES
 from rpk.config.redact import redact_arguments, redact_text, without_secrets
 from rpk.config.settings import SECRET_SHOWN
 
@@ -65,3 +66,22 @@ def test_values_of_transform_variables_are_hidden():
     line = ["transform", "deploy", "--var", "DB=a=b", "--var=KEY=c", "-i", "in"]
     shown = ["transform", "deploy", "--var", "DB=[REDACTED]", "--var=KEY=[REDACTED]", "-i", "in"]
     assert redact_arguments(line) == shown
+
+
+@pytest.mark.parametrize("name", [name for name, entry in CLUSTER_PROPERTIES.items() if entry.is_secret])
+def test_every_secret_property_is_redacted(name):
+    for line in (
+        f"cluster config set {name} hunter2",
+        f"redpanda config set redpanda.{name}=hunter2",
+        f"redpanda start --set {name}=a,hunter2",
+        f"redpanda start --set=redpanda.{name}=a,hunter2",
+    ):
+        assert "hunter2" not in " ".join(redact_arguments(line.split()))
+    assert "hunter2" not in redact_text(f'{{"{name}": "hunter2"}}')
+    assert without_secrets({"redpanda": {name: "hunter2"}}) == {"redpanda": {name: SECRET_SHOWN}}
+
+
+def test_a_login_or_a_profile_does_not_load_the_property_table(monkeypatch):
+    monkeypatch.delattr("rpk.config.redact._secret_properties")
+    redact_arguments(["security", "user", "create", "my_app", "-X", "pass=a_b", "--password", "c_d"])
+    without_secrets({"name": "a", "kafka_api": {"tls": {"ca_file": "/ca"}, "sasl": {"password": "a_b"}}})

@@ -163,7 +163,7 @@ def test_tuned_cpuset_does_not_prevent_a_start(
     tuned = tuned_settings({"cpusets": {"irq_mode": mode, "redpanda_cpuset": "1-2"}})
     argv = []
     monkeypatch.setattr("rpk.redpanda.start.prepare", lambda *_, **__: tuned)
-    monkeypatch.setattr("rpk.redpanda.start.exec_broker", lambda _, line: argv.extend(line))
+    monkeypatch.setattr("rpk.redpanda.start.exec_broker", lambda _, line, **__: argv.extend(line))
     done = invoke("redpanda", "start", "--config", str(config), "--shard-port-stride=10", *flags)
     assert done.status == 0, done.stderr
     assert [word for word in argv if word.startswith(("--smp", "--cpuset"))] == expected

@@ -146,7 +146,7 @@ def test_a_file_that_cannot_be_written_gets_its_changes_as_flags(tmp_path, monke
         raise OperationFailed("cannot write")
 
     monkeypatch.setattr(NodeFile, "save", refuse)
-    assert start.save(Run(), file, "bundled") == ['--set=redpanda.rack="b"']
+    assert start.set_flags(start.save(Run(), file, "bundled")) == ['--set=redpanda.rack="b"']
     with pytest.raises(OperationFailed):
         start.save(Run(), file, "redpanda")
 
