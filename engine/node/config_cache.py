@@ -56,6 +56,6 @@ def write_cache(disk: Disk, directory: Path, overrides: Mapping[str, object], ve
     """Write the cache. A failure is only logged, because the controller log has the properties."""
     body = json.dumps({"_version": version, "_format": FORMAT_VERSION, **overrides}, indent=1, sort_keys=True)
     try:
-        replace_file(disk, str(directory / NAME), body.encode() + b"\n")
+        replace_file(disk, str(directory / NAME), body.encode() + b"\n", private=True)
     except OSError as error:
         logger.warning("cannot write %s: %s", directory / NAME, error)

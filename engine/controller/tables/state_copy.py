@@ -96,7 +96,7 @@ def write_copy(disk: Disk, path: str, records: Sequence[Record]) -> int:
         key, value = CODEC.encode(record)
         entries.append([key.decode(), value[0], value[1:].decode()])
     data = seal(_MAGIC, _VERSION, json.dumps(entries).encode())
-    replace_file(disk, path, data)
+    replace_file(disk, path, data, private=True)
     return len(data)
 
 
