@@ -136,6 +136,11 @@ async def _import_topic(
             f"{target} belongs to a cluster of several brokers: import the topic into a temporary one; "
             "see docs/disaster-recovery.md#get-a-topic-back-from-its-files"
         )
+    errors = [error for each in directories for error in listing_errors(Path(each))]
+    if denied := next((each for each in errors if isinstance(each, PermissionError)), None):
+        raise StartFailed(
+            f"cannot read {denied.filename}, which may have logs of {topic}: {denied.strerror}; run this as its owner"
+        )
     sources = find_sources(disk, directories, topic, target)
     shards = [source.directory for source in sources]
     missing = missing_partitions(disk, sources, topic)
@@ -148,7 +153,6 @@ async def _import_topic(
             await _apply(disk, config, replace_reason=f"topic {topic} was imported")
     partitions = {log.partition for source in sources for log in source.logs}
     report = _files_report(shards, partitions, "lost", [topic] if lacks_wal else [], missing)
-    errors = (error for each in directories for error in listing_errors(Path(each)))
     return report | {"unreadable": [f"{error.filename}: {error.strerror}" for error in errors]}
 
 

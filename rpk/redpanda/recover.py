@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterator, Mapping
 from typing import Annotated, Any
 
 from typer import Option
@@ -110,8 +111,11 @@ def command(
     plan = run_engine(run, path, ["--recover=plan", *arguments])
     if plan.get("controller_log") and not dry_run and not majority_lost:
         run.out.warning("the data directory already contains metadata; it is replaced only if it is damaged")
+    losses = list(describe_losses(plan, imports=bool(sources)))
+    for loss in losses:  # before the confirmation, which accepts them
+        run.out.warning(loss)
     if dry_run:
-        show(run, plan, imports=bool(sources))
+        show(run, plan)
         return
     prompts = not (no_confirm or run.out.assume_yes)
     if prompts:
@@ -119,27 +123,24 @@ def command(
     question = question.format(count=len(plan["topics"]))
     if not run.out.confirm(question, flag="--no-confirm", assume_yes=no_confirm):
         raise OperationFailed("not confirmed: nothing was changed")
-    show(
-        run,
-        run_engine(run, path, [f"--recover={'replace' if majority_lost else 'apply'}", *arguments]),
-        Text(f"{outcome} Start the broker."),
-        imports=bool(sources),
-        topics=not prompts,
-    )
+    result = run_engine(run, path, [f"--recover={'replace' if majority_lost else 'apply'}", *arguments])
+    for loss in describe_losses(result, imports=bool(sources)):
+        if loss not in losses:
+            run.out.warning(loss)
+    show(run, result, Text(f"{outcome} Start the broker."), topics=not prompts)
 
 
-def show(run: Run, result: dict[str, Any], *last: Text, imports: bool, topics: bool = True) -> None:
-    """Print the recovery's warnings, the topic table if `topics` is set, and then the `last` lines."""
-    result.pop("controller_log", None)
-    for problem in result.pop("unreadable", ()):
-        run.out.warning(f"{problem}: any logs there are left out; to include them, run this as their owner")
+def describe_losses(result: Mapping[str, Any], *, imports: bool) -> Iterator[str]:
+    """Yield a sentence for each thing that the recovery cannot restore."""
+    for problem in result.get("unreadable", ()):
+        yield f"{problem}: any logs there are left out"
     lost = [
         topic["name"] for topic in result["topics"] if topic["configs"] == "lost" and not topic["internal"]
     ]
     if result.get("copy_fault"):
-        run.out.warning(f"the metadata backup cannot be used: {result['copy_fault']}")
+        yield f"the metadata backup cannot be used: {result['copy_fault']}"
     if lost:
-        run.out.warning(
+        yield (
             f"the configs of {', '.join(lost)} are lost: all records are kept until retention.ms and retention.bytes are "
             "set again (rpk topic alter-config)"
         )
@@ -147,12 +148,18 @@ def show(run: Run, result: dict[str, Any], *last: Text, imports: bool, topics: b
         effect = (
             "another host's directory may have them (--from)" if imports else "these partitions start empty"
         )
-        run.out.warning(f"no log remains for {', '.join(result['missing_partitions'])}: {effect}")
+        yield f"no log remains for {', '.join(result['missing_partitions'])}: {effect}"
     if result["without_wal"]:
-        run.out.warning(
+        yield (
             f"the write-ahead log is missing: {', '.join(result['without_wal'])} may lack the latest acknowledged "
             "records. If a saved data directory has wal/, import them from it with --topic and --from"
         )
+
+
+def show(run: Run, result: dict[str, Any], *last: Text, topics: bool = True) -> None:
+    """Print the topic table if `topics` is set, and then the `last` lines."""
+    result.pop("controller_log", None)
+    result.pop("unreadable", None)
     run.out.document(result, *([Table(COLUMNS, result["topics"])] if topics else []), *last)
 
 

@@ -1,6 +1,7 @@
 """`rpk redpanda recover --snapshot` and `--topic` keep the records that only the write-ahead log has."""
 
 import asyncio
+import errno
 import io
 import json
 import os
@@ -10,6 +11,7 @@ from contextlib import redirect_stdout
 import pytest
 from confluent_kafka import Producer
 
+from engine.base.startup import StartFailed
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.node import recover as engine_recover
@@ -170,12 +172,31 @@ def test_import_keeps_every_acknowledged_record_and_the_saved_copy(crashed, targ
     assert contents(saved) == before
 
 
-def test_import_warns_about_an_unreadable_shard_and_takes_the_others(tmp_path, target, recover, monkeypatch):
-    def run_in_this_process(_run, path, arguments):
-        with redirect_stdout(io.StringIO()) as report:
-            engine_recover.run_recover(parse_arguments([f"--config={path}", *arguments]))
-        return json.loads(report.getvalue())
+def run_in_this_process(_run, path, arguments):
+    with redirect_stdout(io.StringIO()) as report:
+        engine_recover.run_recover(parse_arguments([f"--config={path}", *arguments]))
+    return json.loads(report.getvalue())
 
+
+def test_import_refuses_a_shard_that_is_closed_to_this_user(tmp_path, target, monkeypatch):
+    saved = save_shard(tmp_path / "saved", 0, b"a")
+    make_unreadable(monkeypatch, save_shard(saved / "shards/1", 1, b"b"), errno.EACCES)
+    flags = ["--recover=apply", "--recover-topic=orders", f"--recover-from={saved}"]
+    with pytest.raises(StartFailed, match="Permission denied"):
+        run_in_this_process(None, target.config_path, flags)
+    assert not list(target.data_directory.glob("kafka/orders/*"))
+
+
+def test_losses_are_stated_before_the_confirmation(tmp_path, target, invoke):
+    saved = save_shard(tmp_path / "saved", 1, b"a")
+    result = invoke(
+        "redpanda", "recover", "--config", target.config_path, "--topic=orders", f"--from={saved}"
+    )
+    assert result.status == 2
+    assert "no log remains for orders/0" in result.stderr
+
+
+def test_import_warns_about_an_unreadable_shard_and_takes_the_others(tmp_path, target, recover, monkeypatch):
     saved = save_shard(tmp_path / "saved", 0, b"a")
     make_unreadable(monkeypatch, save_shard(saved / "shards/1", 1, b"b"))
     monkeypatch.setattr(rpk_recover, "run_engine", run_in_this_process)
