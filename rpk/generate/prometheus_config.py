@@ -11,7 +11,7 @@ from rpk.config.endpoints import parse_endpoint
 from rpk.config.lists import comma_separated
 from rpk.config.run import Run, current
 from rpk.config.settings import ADMIN_PORT, KAFKA_PORT, Settings, Value, addresses, split_address
-from rpk.out.errors import RpkError, UsageError
+from rpk.out.errors import OperationFailed, RpkError, UsageError
 from rpk.out.output import yaml_text
 from rpk.out.wording import counted
 
@@ -136,6 +136,7 @@ def _discover_targets(run: Run, seed: str) -> list[str]:
         brokers = client.metadata(()).brokers
     known = () if seed or settings.is_default("admin.hosts") else settings.admin_addresses
     endpoints = [parse_endpoint(address) for address in known]
+    first_shards = None
     if endpoints and not any(each.path for each in endpoints):  # a target has no path
         if first_shards := _first_shards(run):
             return first_shards
@@ -143,16 +144,21 @@ def _discover_targets(run: Run, seed: str) -> list[str]:
             return [each.host_port for each in endpoints]
     targets = list(dict.fromkeys(each._replace(port=ADMIN_PORT).address for each in brokers))
     # The shards of a host share a target, but brokers behind mapped ports, as under Compose, do not.
-    if len(targets) < len(brokers) and (seed or endpoints or len(_first_shards(run)) != len(targets)):
-        run.out.warning(
-            f"{len(brokers)} brokers have only {counted(len(targets), 'target')}, because they advertise the same host; "
-            "unless they are its shards, list each Admin API as Prometheus reaches it with --node-addrs"
-        )
+    if len(targets) == len(brokers):
+        return targets
+    if not (seed or endpoints):
+        first_shards = _first_shards(run)
+    problem = f"{len(brokers)} brokers have only {counted(len(targets), 'target')}, because they advertise the same host"
+    fix = "list each Admin API as Prometheus reaches it with --node-addrs"
+    if first_shards is None:
+        run.out.warning(f"{problem}; unless they are its shards, {fix}")
+    elif len(first_shards) != len(targets):
+        raise OperationFailed(problem, cause="Prometheus would not scrape the others", hint=fix)
     return targets
 
 
-def _first_shards(run: Run) -> list[str]:
-    """Return the Admin API address of each host's first shard, or nothing if no host is known to have shards."""
+def _first_shards(run: Run) -> list[str] | None:
+    """Return the Admin API address of each host's first shard: none if no host has shards, and None if that is unknown."""
     from rpk.client import admin
     from rpk.client.members import members
 
@@ -164,7 +170,7 @@ def _first_shards(run: Run) -> list[str]:
             found = {each.node_id: each.address for each in members(client, probe_down_brokers=False)}
     except RpkError as error:
         run.out.warning(f"cannot group shards by host: {error.message}; check that each host is one target")
-        return []
+        return None
     configured = [split_address(address) for address in run.settings.admin_addresses]
     targets: dict[object, str] = {}
     for broker in sorted(listed, key=lambda each: (each.get("shard") or {}).get("index", 0)):

@@ -238,7 +238,8 @@ def test_brokers_export_the_used_metrics_and_reflect_a_lost_broker(tmp_path):
         assert sorted(targets) == sorted(row["admin_address"] for row in cluster.brokers())
         first = cluster.brokers()[0]
         flags = ("-X", f"brokers={first['kafka_address']}", "-X", f"admin.hosts={first['admin_address']}")
-        assert "3 brokers have only 1 target" in cluster.rpk("generate", "prometheus-config", *flags).stderr
+        refused = cluster.rpk("generate", "prometheus-config", *flags, expected=1)
+        assert "3 brokers have only 1 target" in refused.stderr
         text = ""
         for target in targets:
             with urllib.request.urlopen(f"http://{target}/public_metrics", timeout=30) as response:
