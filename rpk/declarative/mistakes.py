@@ -51,16 +51,11 @@ def _originals(step: Step, observed: Observed) -> Iterator[str]:
 def misplaced_asterisk(acl: Acl) -> tuple[str, str] | None:
     """Return the problem and its fix if the ACL's name has an asterisk that is not a wildcard."""
     name = acl.resource_name or ""
-    if "*" not in name or (name, acl.pattern) == ("*", "literal"):
+    if not acl.has_misplaced_asterisk:
         return None
     start = name.partition("*")[0]
     hint = f"a prefix, use {start} with" if start else "all names, use a lone * without"
     return f"the asterisk in the ACL name {name} is not a wildcard", f"to match {hint} pattern: prefixed"
-
-
-def denies_no_topic(acl: Acl) -> bool:
-    """Whether it denies a topic name with a literal asterisk, which no topic name has."""
-    return (acl.resource_type, acl.permission) == ("topic", "deny") and misplaced_asterisk(acl) is not None
 
 
 def _topic(existing: Topic, changes: Mapping[str, str | None]) -> Iterator[str]:

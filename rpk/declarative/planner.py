@@ -8,7 +8,7 @@ from typing import Any
 
 from engine.config.url_credentials import is_masked, mask_setting
 from rpk.client.kafka.data_loss import UNKNOWN, property_loss
-from rpk.declarative.mistakes import denies_no_topic, likely_mistakes, misplaced_asterisk
+from rpk.declarative.mistakes import likely_mistakes, misplaced_asterisk
 from rpk.declarative.schema_steps import registry_steps, subject_steps
 from rpk.declarative.state import HIDDEN, KEY_PAIRS, Desired, Observed, Transform
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Plan, Refusal, Step
@@ -199,7 +199,7 @@ def _roles(desired: Desired, observed: Observed) -> Items:
 
 def _acls(desired: Desired, observed: Observed) -> Items:
     for acl in (acl for acl in desired.acls if acl not in observed.acls):
-        if denies_no_topic(acl) and (asterisk := misplaced_asterisk(acl)):
+        if acl.denies_no_topic and (asterisk := misplaced_asterisk(acl)):
             yield Refusal("acls", acl, *asterisk, ("topics",))
         else:
             yield Step("acls", CREATE, acl)

@@ -84,10 +84,8 @@ def _check_asterisks(out: Output, acls: Sequence[Acl]) -> None:
 
     Raises UsageError for such a denial of topics, which would deny nothing: no topic name has an asterisk.
     """
-    denied = {acl.resource_name for acl in acls if (acl.resource_type, acl.permission) == ("topic", "deny")}
-    for name, pattern in dict.fromkeys((acl.resource_name or "", acl.pattern) for acl in acls):
-        if "*" not in name or (name, pattern) == ("*", "literal"):
-            continue
+    denied = {acl.resource_name for acl in acls if acl.denies_no_topic}
+    for name in dict.fromkeys(acl.resource_name or "" for acl in acls if acl.has_misplaced_asterisk):
         start, _, rest = name.partition("*")
         hint = f"to match a prefix, use {start} with --resource-pattern-type prefixed"
         if not start:

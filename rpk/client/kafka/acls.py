@@ -55,6 +55,16 @@ class Acl(NamedTuple):
     operation: str
     permission: str
 
+    @property
+    def has_misplaced_asterisk(self) -> bool:
+        """Whether the name has an asterisk that is not a wildcard."""
+        return "*" in (self.resource_name or "") and (self.resource_name, self.pattern) != ("*", "literal")
+
+    @property
+    def denies_no_topic(self) -> bool:
+        """Whether it denies a topic name with a literal asterisk, which no topic name has."""
+        return (self.resource_type, self.permission) == ("topic", "deny") and self.has_misplaced_asterisk
+
 
 EVERY_ACL = Acl(
     resource_type="any",

@@ -203,7 +203,13 @@ def create_acls(call: Call, params: NewAclsParams) -> Plan:
         Acl(params.resource_type, name, pattern, principal, host, operation, params.permission)
         for operation in dict.fromkeys(params.operations)
     ]
-    is_misleading = "*" in name and (name, pattern) != ("*", "literal")
+    if any(acl.denies_no_topic for acl in new_acls):
+        raise UsageError(
+            f"the ACL for topic {name} would deny nothing",
+            cause="only a lone * is a wildcard",
+            hint="name each topic, or a prefix without the asterisk",
+        )
+    is_misleading = any(acl.has_misplaced_asterisk for acl in new_acls)
     return Plan(
         summary=f"Create {pluralize(len(new_acls), 'ACL')} for {principal}",
         steps=[Step(principal, None, _describe_acl(acl)) for acl in new_acls],

@@ -184,6 +184,9 @@ def test_the_equivalent_commands_make_the_same_changes(console, environment):
 
     acl = {"resource_type": "group", "resource_name": hostile, "pattern": "prefixed", "permission": "deny"}
     run("acl.create", principal="User:CN=a,O=b", operations=["read", "describe"], **acl)
+    pattern = {"resource_type": "topic", "resource_name": "pay.*", "pattern": "literal", "permission": "deny"}
+    with pytest.raises(Refused, match="would deny nothing"):
+        console.plan("acl.create", principal="intern", operations=["read"], **pattern)
     first, second = console.query("acls")["acls"]
     assert first == {**acl, "principal": "User:CN=a,O=b", "host": "*", "operation": "describe"}
     run("acl.delete", acl=list(first.values()))
