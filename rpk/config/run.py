@@ -56,8 +56,6 @@ class Run:
         self.started_s = time.monotonic()
         self.command = ""
         """The running command, such as `rpk topic list`; empty while the command line is parsed."""
-        self.deletes = False
-        """Whether the command deletes something from the cluster that cannot be restored."""
         self.check_addresses: Callable[[Run, Api], None] = lambda _run, _api: None
         """A hook that clients call before using an API. `rpk.cli` injects `rpk.client.same_cluster`, which
         depends on those clients.

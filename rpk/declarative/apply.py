@@ -70,7 +70,6 @@ def command(
     if revert_file:
         _check_revert_file(revert_file, file)
     run = current()
-    run.deletes = prune
     source = read_source(file, run.environment)
     hosts = plan.plan_hosts(run, source, ssh_config)
     if hosts and hosts.steps:

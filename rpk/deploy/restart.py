@@ -54,7 +54,6 @@ def command(
     unless their settings have changed since.
     """
     run = current()
-    run.deletes = True  # stopping the wrong brokers is as bad
     targets = rolling.find_hosts(run, hosts, ssh_config)
     privileges.authenticate(run, targets)
     stages = Stages(run)

@@ -78,7 +78,6 @@ def command(
     previous release in --to; see docs/upgrading.md for the limits. If interrupted, run the command again to resume.
     """
     run = current()
-    run.deletes = True  # stopping the wrong brokers is as bad
     if to is None and engine.stale_build_notice():
         is_local = all(isinstance(host, Local) for host in find_hosts(run, hosts, ssh_config))
         outdated_build.check(run, may_compile=is_local and not dry_run)
