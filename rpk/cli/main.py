@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 EXIT_INTERRUPTED = 130
-_MAY_BE_SECRET = ("pass", "secret", "token", "credential", "://")
+_MAY_BE_SECRET = ("pass", "secret", "token", "credential", "://", "_key", "_trust", "--var")
 
 
 def main(argv: Sequence[str] | None = None) -> int:

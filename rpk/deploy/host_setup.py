@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import PurePosixPath
 
 from rpk.config.host_access import AGENT_CA, AGENT_UNIT, AGENT_VARIABLES
+from rpk.config.redact import secret_values
 from rpk.config.scalars import as_int
 from rpk.config.yaml_file import dump, parse_mapping
 from rpk.deploy import host_logins
@@ -151,7 +152,8 @@ else usage=$({mode} --help) && ! echo "$usage" | grep -q -e --smp; fi
 
     def write_first_properties(self, text: str) -> None:
         """Write the cluster properties that a new cluster starts with."""
-        script = _write_stdin(FIRST_PROPERTIES, "644") if text else f"rm -f {FIRST_PROPERTIES}"
+        mode = "600" if any(secret_values(parse_mapping(text, FIRST_PROPERTIES))) else "644"
+        script = _write_stdin(FIRST_PROPERTIES, mode) if text else f"rm -f {FIRST_PROPERTIES}"
         self._host.run(script, timeout_s=STEP_S, stdin=text)
 
     def tune(self, warn: Callable[[str], object]) -> str | None:

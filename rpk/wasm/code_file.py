@@ -89,6 +89,6 @@ def variables(project: Mapping[str, str], assignments: Sequence[str]) -> dict[st
     for text in assignments:
         key, equals, value = text.partition("=")
         if not equals or not key:
-            raise UsageError(f"--var {text}: write KEY=VALUE")
+            raise UsageError("--var takes KEY=VALUE")  # the text may be a secret
         merged[key] = value
     return merged

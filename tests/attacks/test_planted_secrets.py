@@ -112,6 +112,7 @@ def secret_lines():
     yield f"security user update app --new-password {value} --mechanism SCRAM-SHA-256"
     yield f"generate app -l python -o app --new-sasl-credentials generated:{value}"
     yield f"generate app -l python -o app --new-sasl-credentials {value}"
+    yield f"transform deploy mask.js -i orders -o clean --var {value}"
     yield f"transform deploy mask.js -i orders -o clean --var KEY={value}"
     yield f"debug bundle --metrics-samples 1 -o sent.zip --upload-url http://127.0.0.1:1/b?X-Amz-Signature={value}"
 
