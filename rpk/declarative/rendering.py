@@ -9,7 +9,6 @@ from engine.config.url_credentials import is_masked, mask_setting
 from rpk.client.kafka.acls import Acl
 from rpk.cluster.quotas.texts import DEFAULT_NAME, number_text
 from rpk.config import yaml_file
-from rpk.declarative.mistakes import denies_no_topic
 from rpk.declarative.source import ACL_FLAGS, ACL_LISTS, QUOTA_PARTS
 from rpk.declarative.state import (
     HIDDEN,
@@ -98,7 +97,7 @@ def revert_file(steps: Sequence[Step], desired: Desired, observed: Observed) -> 
             continue
         if kind == "schemas" and step.action == CREATE and step.irreversible:
             continue  # the registry would refuse the deletion, which would block the other steps
-        if kind == "acls" and step.action == DELETE and denies_no_topic(key):
+        if kind == "acls" and step.action == DELETE and key.denies_no_topic:
             continue  # it had no effect, and a plan would refuse it
         if kind == "registry":
             before.registry[key] = observed.registry.get(key, REGISTRY_DEFAULTS[key])

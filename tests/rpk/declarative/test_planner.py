@@ -11,7 +11,6 @@ from rpk.config.typed_yaml import Document
 from rpk.declarative import rendering
 from rpk.declarative.inputs import Inputs
 from rpk.declarative.lockout import Caller, lockouts
-from rpk.declarative.mistakes import denies_no_topic
 from rpk.declarative.planner import plan
 from rpk.declarative.source import Source
 from rpk.declarative.state import (
@@ -45,7 +44,7 @@ acls = st.builds(
     st.sampled_from(["*", "192.0.2.1"]),
     st.sampled_from(["read", "all"]),
     st.sampled_from(["allow", "deny"]),
-).filter(lambda acl: not denies_no_topic(acl))
+).filter(lambda acl: not acl.denies_no_topic)
 entities = st.sampled_from([(("user", "a"),), (("user", None),), (("client-id", "b"), ("user", "a"))])
 limits = st.dictionaries(
     st.sampled_from(["producer_byte_rate", "request_percentage"]), st.sampled_from([1024.0, 0.5]), min_size=1
