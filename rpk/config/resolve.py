@@ -39,7 +39,7 @@ def resolve(
     if options.ignore_profile and options.profile and not is_compatible:
         raise UsageError("--profile cannot be combined with --ignore-profile", hint="omit one of them")
     if not options.ignore_profile:
-        project = rpk_yaml.load_project(paths.project_file(), warn)
+        project = rpk_yaml.load_project(paths.project_file())
         node_path = None if options.config else paths.redpanda_yaml(environment)
         files = rpk_yaml.load(path, warn, required=options.config is not None)
         if files.is_node_file:

@@ -50,7 +50,8 @@ PROFILE_SCHEMA: Mapping[str, Any] = {
     "kafka_api": {
         "brokers": None,
         "tls": _TLS | _OLD_TLS,
-        "sasl": {"user": None, "password": None, "mechanism": None, "type": None},
+        "sasl": {key.path[-1]: None for key in KEYS if key.path[:2] == ("kafka_api", "sasl")}
+        | {"type": None},
     },
     "admin_api": {"addresses": None, "tls": _TLS | _OLD_TLS},
     "schema_registry": {"addresses": None, "user": None, "password": None, "tls": _TLS | _OLD_TLS},
@@ -183,12 +184,21 @@ def apply_types(data: object) -> None:
                 apply_types(value)
 
 
-def load_project(path: str | None, warn: Callable[[str], None]) -> tuple[str, dict[str, str]] | None:
-    """Return the layer of a project's `.rpk.yaml`: the content of one profile, plus `globals`."""
+def load_project(path: str | None) -> tuple[str, dict[str, str]] | None:
+    """Return the layer of a project's `.rpk.yaml`: the content of one profile, plus `globals`.
+
+    Raises ConfigError for an unknown key: without a misspelled address, commands would reach the selected profile's cluster.
+    """
+
+    def refuse(problem: str) -> None:
+        raise ConfigError(
+            problem, hint="the file takes the keys of a profile, as in kafka_api: {brokers: [HOST:PORT]}"
+        )
+
     data = read_mapping(path) if path is not None else None
     if path is None or data is None:
         return None
-    warn_unknown(data, {**PROFILE_SCHEMA, "globals": SCHEMA["globals"]}, path, "", warn)
+    warn_unknown(data, {**PROFILE_SCHEMA, "globals": SCHEMA["globals"]}, path, "", refuse)
     return f"project file {path}", _without_token_file(settings_of(data, path), path)
 
 

@@ -183,3 +183,10 @@ def test_a_refused_request_explains_the_withheld_password(resolved, invoke):
         result = invoke("registry", "subject", "list")
     assert (result.status, "is not sent to the addresses" in " ".join(result.stderr.split())) == (4, True)
     assert {each.login for each in server.seen} == {None}
+
+
+def test_a_misspelled_address_in_a_project_file_is_an_error(resolved):
+    with pytest.raises(ConfigError, match='unknown key "brokers"'):
+        resolved(PRODUCTION, {"brokers": ["other:9092"]})
+    kerberos = {"kafka_api": {"sasl": {"kerberos_service_name": "kafka"}}}
+    assert resolved(PRODUCTION, kerberos).text("sasl.kerberos.service_name") == "kafka"

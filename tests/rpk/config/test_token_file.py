@@ -45,7 +45,7 @@ def test_settings_found_in_the_working_directory_name_no_token_file(tmp_path, mo
     project, node = tmp_path / ".rpk.yaml", tmp_path / "redpanda.yaml"
     project.write_text(profile)
     node.write_text(f"rpk: {profile}")
-    for load, path in ((rpk_yaml.load_project, project), (rpk_yaml.node_layer, node)):
+    for load, path in ((lambda path, _: rpk_yaml.load_project(path), project), (rpk_yaml.node_layer, node)):
         with pytest.raises(ConfigError, match="token file"):
             load(str(path), print)
     assert rpk_yaml.node_layer(str(node), print, required=True)[1]["pass"] == "file:~/.vault-token"
