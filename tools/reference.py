@@ -10,7 +10,7 @@ import statistics
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from engine.admin.auth import JOIN, PUBLIC
+from engine.admin.auth import FOR_EVERY_USER, JOIN, MONITORING, READY
 from engine.admin.routes import endpoints
 from engine.config.cluster_config import CLUSTER_PROPERTIES
 from engine.config.property import INTEGER_MAX, ClusterProperty
@@ -242,7 +242,11 @@ def admin_api() -> list[str]:
         summary = endpoint.handler.__doc__.splitlines()[0]
         notes = ["`".join(part if i % 2 else escape(part) for i, part in enumerate(summary.split("`")))]
         notes += [f"Alias: {path(alias)}." for alias in endpoint.aliases]
-        if endpoint.method == "GET" and endpoint.path in PUBLIC:
+        if endpoint.method == "GET" and endpoint.path in MONITORING - {READY}:
+            notes.append("Open to everyone with `admin_api_anonymous_metrics`.")
+        if endpoint.method == "GET" and endpoint.path in FOR_EVERY_USER:
+            notes.append("Needs no `describe` permission.")
+        if endpoint.method == "GET" and endpoint.path == READY:
             notes.append("Needs no authentication.")
         if endpoint.method == "POST" and endpoint.path == JOIN:
             notes.append("Authenticates with a join token.")
@@ -251,7 +255,7 @@ def admin_api() -> list[str]:
         )
     return [
         "Each broker serves the Admin API over HTTP, by default on port 9644."
-        " [`admin_api_require_auth`](cluster-properties.md#admin_api_require_auth) enables authentication.",
+        " It [requires a login](../authentication.md#admin-api) once Kafka clients must log in.",
         "```sh\ncurl -s localhost:9644/v1/cluster/health_overview\n```",
         "A route with a dry run is also served with `/v1/dry_run/` in place of `/v1/`, where it validates the"
         " request and changes nothing.",

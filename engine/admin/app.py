@@ -13,7 +13,8 @@ from starlette.responses import Response
 from starlette.routing import Route, Router
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from engine.admin.auth import PUBLIC, Authentication
+from engine.admin.access import AdminAccess
+from engine.admin.auth import MONITORING, Authentication
 from engine.admin.callers import Callers
 from engine.admin.errors import ApiError, reason_of, status_of
 from engine.admin.forwarding import Forwarder, need_of
@@ -37,7 +38,9 @@ from engine.http.body import BodyRefused
 from engine.http.fence import Fence
 from engine.http.large_bodies import LargeBodies, lifting_deadline
 from engine.http.paths import with_path
+from engine.kafka.permissions import Authorizer
 from engine.metrics.scrapes import Scrapes
+from engine.security.login_policy import LoginPolicy
 from engine.tls.joins import BrokerJoins
 from engine.tls.listeners import BrokerTls
 
@@ -54,7 +57,10 @@ SERVICES_REQUIRING_READY = frozenset(
 
 def build_app(services: dict[type, Any], audit: RequestAudit | None = None) -> ASGIApp:
     """Build the application. `services` holds one instance of every type that an endpoint asks for."""
+    config, users = services[ClusterConfig], services[UserService]
+    access = AdminAccess(config, services[LoginPolicy], users, services[Authorizer])
     services = services | {
+        AdminAccess: access,
         Callers: Callers(),
         Listings: Listings(),
         Scrapes: Scrapes(),
@@ -62,10 +68,10 @@ def build_app(services: dict[type, Any], audit: RequestAudit | None = None) -> A
     }
     routes = [route for endpoint in endpoints() for route in _bind(endpoint, services)]
     router = Router(routes=routes, redirect_slashes=False)
-    app: ASGIApp = Authentication(router, services[ClusterConfig], services[UserService], services[Callers])
+    app: ASGIApp = Authentication(router, config, users, access, services[Callers])
     app = _ErrorMiddleware(app)
     if audit is not None:
-        app = AuditMiddleware(app, audit, PUBLIC, partial(error_response, 503))
+        app = AuditMiddleware(app, audit, MONITORING, partial(error_response, 503))
     app = Fence(
         app,
         services[Freshness],

@@ -1,18 +1,17 @@
 """Authentication and authorization of the Admin API: HTTP Basic (RFC 7617) with the cluster's SCRAM users, or an OpenID Connect
 bearer token (RFC 6750) if `http_authentication` includes OIDC.
 
-While `admin_api_require_auth` is off, every request is allowed, but credentials that are sent must be valid, so that they can be
-tested before they are required. While it is on, every user may read and only `superusers` may make changes; if there are no
-superusers, every user may.
+While no login is required, every request is allowed, but credentials that are sent must be valid, so that they can be tested
+beforehand. Otherwise `engine.admin.access` decides who may read and who may make changes.
 """
 
 import logging
 import time
-from collections.abc import Collection, Mapping
 
 from starlette.responses import Response
 from starlette.types import ASGIApp, Receive, Scope, Send
 
+from engine.admin.access import AdminAccess
 from engine.admin.callers import Callers
 from engine.admin.responses import error_response
 from engine.admin.services.users import UserService
@@ -21,23 +20,32 @@ from engine.config.cluster_config import ClusterConfig
 from engine.http.audited import USER
 from engine.http.credentials import CLAIMED_USER, credentials
 from engine.security.errors import TOKEN_FIX, LoginFailed, LoginPostponed
-from engine.security.superusers import SUPERUSERS, superuser_names
+from engine.security.login_policy import ANONYMOUS_METRICS
 
 logger = logging.getLogger(__name__)
 
-REQUIRED = "admin_api_require_auth"
-METHODS = "http_authentication"
-PUBLIC = frozenset(
+READY = "/v1/status/ready"
+MONITORING = frozenset(
     {
         "/metrics",
         "/public_metrics",
         "/v1/cluster/health_overview",
         "/v1/cluster/partition_balancer/status",
         "/v1/cluster_config/schema",
-        "/v1/status/ready",
+        READY,
     }
 )
-"""Paths for probes and metrics collectors, as in Redpanda."""
+"""The paths that `admin_api_anonymous_metrics` opens, as they are in Redpanda. They are not audited."""
+FOR_EVERY_USER = frozenset(
+    {
+        "/v1/cluster/conditions",
+        "/v1/cluster/conditions/history",
+        "/v1/cluster/uuid",
+        "/v1/cluster_config/schema",
+        "/v1/security/users/roles",
+    }
+)
+"""The reads that need no permission, because they show a user only what concerns it."""
 JOIN = "/v1/security/join"
 """New brokers authenticate here with a join token instead of a user."""
 LOG_INTERVAL_S = 60.0
@@ -56,42 +64,14 @@ LOGIN_FAILED = Kind(
 )
 
 
-def lockout_errors(
-    scope: Mapping[str, object],
-    config: ClusterConfig,
-    upserts: Mapping[str, object],
-    removes: Collection[str],
-    users: UserService,
-) -> dict[str, str]:
-    """Return an error for each property whose change would lock the caller out."""
-    if {REQUIRED, SUPERUSERS}.isdisjoint({*upserts, *removes}):
-        return {}
-    remaining = {name: value for name, value in config.overrides.items() if name not in removes}
-    new_overrides = {**remaining, **upserts}
-    if new_overrides.get(REQUIRED) is not True or not users.names():
-        return {}  # without users the controller refuses it
-    caller = scope.get(USER)
-    if caller is None:
-        return {
-            REQUIRED: "authenticate this request (rpk: RPK_PASS and -X user=NAME) to prove that the credentials work"
-        }
-    superusers = superuser_names(new_overrides.get(SUPERUSERS))
-    if superusers and caller not in superusers:
-        return {SUPERUSERS: f"must include user {caller}, who sent this request"}
-    return {}
-
-
-def is_superuser(scope: Mapping[str, object], config: ClusterConfig) -> bool:
-    """Return whether the caller may make changes: as a superuser, or because none is required."""
-    superusers = superuser_names(config.get(SUPERUSERS))
-    return not config.boolean(REQUIRED) or not superusers or scope.get(USER) in superusers
-
-
 class Authentication:
     """Middleware that passes only permitted requests to `app`."""
 
-    def __init__(self, app: ASGIApp, config: ClusterConfig, users: UserService, callers: Callers) -> None:
+    def __init__(
+        self, app: ASGIApp, config: ClusterConfig, users: UserService, access: AdminAccess, callers: Callers
+    ) -> None:
         self._app = app
+        self._access = access
         self._config = config
         self._users = users
         self._callers = callers
@@ -101,19 +81,18 @@ class Authentication:
         """Serve one request."""
         rejection = await self._rejection(scope)
         if rejection is None and scope["path"] != JOIN:  # a joining broker is not a client
-            self._callers.note(scope, scope.get(USER), public=_is_public(scope))
+            self._callers.note(scope, scope.get(USER), public=self._is_public(scope))
         await (self._app if rejection is None else rejection)(scope, receive, send)
 
     async def _rejection(self, scope: Scope) -> Response | None:
-        config, users = self._config, self._users
+        users = self._users
         is_change = scope["method"] not in _READ_METHODS
-        if _is_public(scope):
+        if self._is_public(scope):
             return None
-        required = config.boolean(REQUIRED)
-        methods = config.get(METHODS)
-        presented = credentials(scope, tokens=isinstance(methods, list) and "OIDC" in methods)
+        required = self._access.requires_login(scope)
+        presented = credentials(scope, tokens=self._access.accepts_tokens)
         if presented is None:
-            return _unauthorized("Forbidden (authentication is required)") if required else None
+            return self._unauthorized("Forbidden (authentication is required)") if required else None
         if not presented.is_token and not required and not users.names():
             return None  # no user exists yet; this request may create the first
         try:
@@ -130,11 +109,29 @@ class Authentication:
             if is_unknown and not required:
                 return None
             self._log(scope, str(error), is_token=presented.is_token)
-            return _unauthorized("Unauthorized")
+            return self._unauthorized("Unauthorized")
         scope[USER] = user
-        if is_change and not is_superuser(scope, config):
+        if is_change and not self._access.is_superuser(scope):
             return error_response(403, "Forbidden (superuser role required)")
+        if scope["path"] not in FOR_EVERY_USER and not self._access.may_describe(scope):
+            response = error_response(403, "Forbidden (describe permission on the cluster required)")
+            response.headers["X-Error-Reason"] = "DESCRIBE_REQUIRED"
+            return response
         return None
+
+    def _is_public(self, scope: Scope) -> bool:
+        """Return whether the request needs no authentication, even if others do."""
+        method, path = str(scope["method"]), str(scope["path"])
+        if method not in _READ_METHODS:
+            return method == "POST" and path == JOIN
+        return path == READY or (path in MONITORING and self._config.boolean(ANONYMOUS_METRICS))
+
+    def _unauthorized(self, message: str) -> Response:
+        response = error_response(401, message)
+        response.headers["WWW-Authenticate"] = 'Basic realm="Admin API", charset="UTF-8"'
+        if self._access.awaits_administrator():
+            response.headers["X-Error-Reason"] = "NO_ADMINISTRATOR"
+        return response
 
     def _log(self, scope: Scope, reason: str, *, is_token: bool) -> None:
         client = scope.get("client") or ("unknown",)
@@ -153,16 +150,3 @@ class Authentication:
             reason,
             extra={FROM_TABLE: True},
         )
-
-
-def _is_public(scope: Scope) -> bool:
-    """Return whether the request never requires authentication."""
-    return (scope["method"] in _READ_METHODS and scope["path"] in PUBLIC) or (
-        scope["method"] == "POST" and scope["path"] == JOIN
-    )
-
-
-def _unauthorized(message: str) -> Response:
-    response = error_response(401, message)
-    response.headers["WWW-Authenticate"] = 'Basic realm="Admin API", charset="UTF-8"'
-    return response

@@ -102,6 +102,11 @@ class NodeConfig:
         """The path of `.bootstrap.yaml`, next to the node file."""
         return Path(self.file).parent / ".bootstrap.yaml"
 
+    @property
+    def kafka_methods(self) -> list[str | None]:
+        """The `authentication_method` of each Kafka listener."""
+        return [listener.authentication_method for listener in self.kafka_api]
+
     def as_flat(self) -> dict[str, object]:
         """Return the redpanda section as the flat object of the Admin API's node_config response."""
         return {

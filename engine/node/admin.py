@@ -33,8 +33,8 @@ from engine.node.cluster import Cluster
 from engine.node.http_forwarding import ADMIN, HttpForwarder
 from engine.node.kafka_server import KafkaServer
 from engine.node.local_parts import LocalParts
-from engine.node.settings import requires_login
 from engine.node.stop_stack import StopStack
+from engine.security.login_policy import LoginPolicy
 from engine.storage.disk import Disk
 from engine.tiered.service import ObjectStorage
 from engine.tls.joins import BrokerJoins
@@ -112,6 +112,7 @@ def serve_admin(
         object_storage=object_storage.sample,
         aggregate=lambda: cluster_config.boolean("aggregate_metrics"),
     )
+    policy = LoginPolicy(cluster_config, config.kafka_methods)
     services = (
         cluster_config,
         controller.freshness,
@@ -150,9 +151,11 @@ def serve_admin(
         KafkaClients(kafka.server, kafka.services),
         LogLevels(config.verbose_logging_timeout_sec_max),
         RoleService(controller),
-        SecurityReport(kafka.services, kafka.addresses, kafka.logins, local.tls, requires_login),
+        SecurityReport(kafka.services, kafka.addresses, kafka.logins, local.tls, policy),
+        policy,
+        kafka.services.authorizer,
         TransformService(transforms, controller, network, partitions, local.clock),
-        UserService(controller, kafka.logins.passwords, kafka.logins.tokens),
+        UserService(controller, kafka.logins.passwords, kafka.logins.tokens, policy),
     )
     forwarder = HttpForwarder(ADMIN, controller.freshness, network, local.tls.rpc.listener, {})
     build = counted(

@@ -8,8 +8,8 @@ from engine.controller.runtime import Controller
 from engine.kafka.permissions import Authorizer, Permissions
 from engine.node.kafka_server import KafkaServer
 from engine.node.local_parts import LocalParts
-from engine.node.settings import requires_login
 from engine.security.acls import Operation, Permission, RegistryResource, Resource
+from engine.security.login_policy import LoginPolicy
 from engine.security.session import session_of
 
 
@@ -25,8 +25,9 @@ class HttpAuth:
         addresses: Sequence[tuple[str, int]],
     ) -> None:
         """`addresses` are the bound addresses of `listeners`, in the same order."""
-        self.users = UserService(controller, kafka.logins.passwords, kafka.logins.tokens)
         self._config = local.cluster_config
+        self._policy = LoginPolicy(local.cluster_config, local.config.kafka_methods)
+        self.users = UserService(controller, kafka.logins.passwords, kafka.logins.tokens, self._policy)
         self._authorizer = kafka.services.authorizer
         self._methods = {
             port: entry.authentication_method for entry, (_, port) in zip(listeners, addresses, strict=True)
@@ -34,7 +35,7 @@ class HttpAuth:
 
     def login_required(self, port: int) -> bool:
         """Return whether the listener on `port` requires authentication."""
-        return requires_login(self._methods.get(port), self._config)
+        return self._policy.http_listener(self._methods.get(port))
 
     def policies(self, setting: object) -> dict[int, str]:
         """Return each port's policy for `HttpForwarder`: its authentication method, and the API's own `setting`."""
@@ -42,8 +43,7 @@ class HttpAuth:
 
     def tokens(self) -> bool:
         """Return whether OIDC bearer tokens are accepted."""
-        methods = self._config.get("http_authentication")
-        return isinstance(methods, list) and "OIDC" in methods
+        return self._policy.accepts_tokens
 
     async def check_token(self, token: str) -> tuple[str, float]:
         """Validate a bearer token and return its user and expiry."""

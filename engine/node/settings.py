@@ -14,6 +14,7 @@ from engine.net.limits import NetLimits
 from engine.node.memory import MemoryPlan
 from engine.security.acls import are_enforced
 from engine.security.kerberos import KerberosSettings
+from engine.security.login_policy import LoginPolicy
 from engine.security.superusers import SUPERUSERS, superuser_names
 from engine.security.tokens import TokenRules
 from engine.storage.config import StorageConfig
@@ -101,19 +102,18 @@ _MECHANISMS = {
 
 def login_rules(node: NodeConfig, config: ClusterConfig) -> LoginRules:
     """Return the Kafka authentication settings. A listener's own method overrides `enable_sasl`."""
-    is_required = config.boolean("enable_sasl")
-    default = "sasl" if is_required else "none"
+    policy = LoginPolicy(config, node.kafka_methods)
     mechanisms, rules = config.get("sasl_mechanisms"), config.get("kafka_mtls_principal_mapping_rules")
     return LoginRules(
         listeners=frozenset(
             listener.name
             for listener in node.kafka_api
-            if (listener.authentication_method or default) == "sasl"
+            if policy.kafka_listener(listener.authentication_method)
         ),
         optional=frozenset(
             listener.name
             for listener in node.kafka_api
-            if listener.authentication_method is None and not is_required
+            if listener.authentication_method is None and not policy.kafka_listener(None)
         ),
         mechanisms=tuple(
             name
@@ -152,11 +152,6 @@ def token_rules(config: ClusterConfig) -> TokenRules | None:
         skew_s=config.integer("oidc_clock_skew_tolerance"),
         refresh_s=config.integer("oidc_keys_refresh_interval"),
     )
-
-
-def requires_login(method: str | None, config: ClusterConfig) -> bool:
-    """Return whether an HTTP listener requires authentication. Its own `method` overrides `enable_sasl`."""
-    return config.boolean("enable_sasl") if method is None else method != "none"
 
 
 def authorization_rules(config: ClusterConfig) -> AuthorizationRules:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from engine.admin.services.reset_admin import AdminReset
-from engine.admin.services.users import NewUser, bootstrap_user, create_bootstrap_user
+from engine.admin.services.users import NewUser, bootstrap_user, create_bootstrap_user, with_first_superuser
 from engine.audit.http import ADMIN, SCHEMA_REGISTRY, HttpAudit
 from engine.base.errors import InvariantError
 from engine.base.tasks import settle
@@ -26,7 +26,6 @@ from engine.config.node_config import NodeConfig
 from engine.config.property import PropertyValue
 from engine.controller.decisions.lockout import (
     AUTHENTICATION_PROPERTIES,
-    KAFKA_ENABLE_AUTHORIZATION,
     missing_superuser_warning,
 )
 from engine.controller.local_partitions import LocalPartitions
@@ -72,6 +71,7 @@ from engine.node.shards.directories import mark_decommissioned
 from engine.node.stop_stack import StopStack
 from engine.node.transactions import start_transactions
 from engine.partition.producer_limit import ProducerLimit
+from engine.security.login_policy import KAFKA_ENABLE_AUTHORIZATION, LoginPolicy
 from engine.storage import layout
 from engine.storage.disk import Disk
 from engine.storage.reserve import ReservedDisk
@@ -210,7 +210,8 @@ class Shard:
             lambda _overrides, _version: transforms.schedule_reconcile()
         )
         stops.push("leaderships", cluster.resign)  # while clients are still served
-        reset = AdminReset(cluster.controller, cluster_config, self._config.data_directory)
+        policy = LoginPolicy(cluster_config, self._config.kafka_methods)
+        reset = AdminReset(cluster.controller, cluster_config, policy, self._config.data_directory)
         reset.start()
         stops.push("administrator's reset", reset.stop)
         metrics = serve_admin(
@@ -353,7 +354,8 @@ class Shard:
         is_new = not controller.cluster_config_version and not controller.topics
         if is_new and (first_start or first_user) and discovered.membership.founders:
             begin = partial(create_bootstrap_user, controller, first_user)
-            first_properties = BootstrapProperties(controller, first_start, begin)
+            properties = with_first_superuser(first_start, first_user, config.kafka_methods)
+            first_properties = BootstrapProperties(controller, properties, begin)
             self._stops.push("first cluster properties", first_properties.close)
             await first_properties.wait()
         if not controller.cluster_config_version:

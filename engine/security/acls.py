@@ -196,6 +196,11 @@ def _contains(cidr: str, host: str) -> bool:
     return inner.network_address in outer and inner.prefixlen >= outer.prefixlen
 
 
+def denies_kafka_access(acl: Acl) -> bool:
+    """Return whether the ACL is a DENY outside the Schema Registry, which has its own switch for enforcement."""
+    return acl.permission == Permission.DENY and acl.resource_type not in REGISTRY_RESOURCES
+
+
 def are_enforced(*, switch: bool | None, sasl: bool, superusers: Collection[str]) -> bool:
     """Return whether ACLs are enforced. `switch` is kafka_enable_authorization.
 

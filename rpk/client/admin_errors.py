@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import socket
 
 from rpk.client.deadline import timed_out
@@ -13,6 +14,8 @@ from rpk.config.tls_profile import tls_hint
 from rpk.out.errors import AuthError, ConfigError, NotFound, OperationFailed, RpkError, TransientError
 from rpk.out.fix import Fix, setting_fix
 
+DESCRIBE_REQUIRED = "DESCRIBE_REQUIRED"
+"""The reason of a 403 for a user who may not describe the cluster."""
 BROKER_FENCED = "BROKER_FENCED"
 """The reason, and the error name, of a request that a broker with outdated metadata did not execute."""
 
@@ -179,7 +182,6 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
     if status in (400, 409) and _is_reason(message, status):
         return OperationFailed(message, name=f"HTTP_{status}", code=status)
     kind: type[RpkError] = OperationFailed
-    hint: str | Fix | None = None
     if status == 403 and reason_of(response) == "HOST_NOT_ALLOWED":
         host, port = split_address(address)
         return ConfigError(
@@ -189,35 +191,44 @@ def _status_error(action: str, address: str, response: Response, user: str) -> R
             name="HOST_NOT_ALLOWED",
             code=status,
         )
-    if hint := token_hint(response):
-        return AuthError(
-            f"{address} rejected the token",
-            cause=f"{action}: HTTP 401: {message}",
-            hint=hint,
-            name="HTTP_401",
-            code=401,
-        )
-    if status == 401:
-        return _authentication_error(action, address, message, user)
-    if status == 403:
-        kind = AuthError
-        hint = setting_fix(
-            "authenticate as a superuser with {}; list them with rpk cluster config get superusers",
-            "user=NAME",
-        )
-    elif status == 404 and message:
+    if status in (401, 403):
+        return _access_error(action, address, response, user)
+    if status == 404 and message:
         return NotFound(message, hint=_list_hint(message), name="HTTP_404", code=status)
-    elif status == 404:
+    if status == 404:
         kind = NotFound
     elif status in (408, 425, 429, 502, 503, 504):
         kind = TransientError
     return kind(
         f"{address} refused {action}",
         cause=f"HTTP {status}: {message}" if message else f"HTTP {status}",
-        hint=hint,
         name=f"HTTP_{status}",
         code=status,
     )
+
+
+def _access_error(action: str, address: str, response: Response, user: str) -> RpkError:
+    """Return the error for a status of 401 or 403."""
+    status, message, reason = response.status, _message(response.body), reason_of(response)
+    cause = f"HTTP {status}: {message}" if message else f"HTTP {status}"
+    text = f"{address} refused {action}"
+    hint: str | Fix
+    if rejected_token := token_hint(response):
+        text, cause, hint = f"{address} rejected the token", f"{action}: {cause}", rejected_token
+    elif reason == "NO_ADMINISTRATOR":
+        text = f"the Admin API at {address} requires authentication, and the cluster has no administrator yet"
+        hint = "run rpk security user create NAME on a broker's host"
+    elif status == 401:
+        return _authentication_error(action, address, message, user)
+    elif reason == DESCRIBE_REQUIRED:
+        grant = f"--allow-principal {shlex.quote(user or 'NAME')} --operation describe --cluster"
+        hint = f"an administrator can run rpk security acl create {grant}"
+    else:
+        hint = setting_fix(
+            "authenticate as a superuser with {}; list them with rpk cluster config get superusers",
+            "user=NAME",
+        )
+    return AuthError(text, cause=cause, hint=hint, name=f"HTTP_{status}", code=status)
 
 
 def _is_reason(message: str, status: int) -> bool:

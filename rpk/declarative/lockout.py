@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from engine.security.acls import CLUSTER_NAME, AclIndex, Operation, Resource, are_enforced
+from engine.security.login_policy import LoginPolicy
 from engine.security.roles import role_principal
 from rpk.client.kafka.acls import Acl
 from rpk.declarative.state import Observed
@@ -133,7 +134,8 @@ def _permission_problem(
     before: _Permissions, after: _Permissions, callers: Sequence[str], caller: Caller
 ) -> str:
     def can_use_admin_api(permissions: _Permissions, principal: str) -> bool:
-        return not permissions.properties.get("admin_api_require_auth") or principal in permissions.superusers
+        policy = LoginPolicy(permissions.properties)
+        return policy.lacks_superuser or not policy.admin or principal in permissions.superusers
 
     for principal in callers:
         subject = principal if principal == caller.principal else f"{principal}, which may be you,"

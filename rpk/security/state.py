@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from engine.security.login_policy import LoginPolicy
 from rpk.client.admin import AdminClient, Json
 from rpk.client.connected import Row, clients_of
 from rpk.client.fan_out import fan_out
@@ -31,12 +32,14 @@ def acls_enforced(config: Mapping[str, Any]) -> bool:
     return bool(switch if switch is not None else config.get("enable_sasl") and superusers(config))
 
 
-def cluster_state(config: Mapping[str, Any], users: list[str]) -> Row:
+def cluster_state(
+    config: Mapping[str, Any], users: list[str], kafka_methods: Iterable[str | None] = ()
+) -> Row:
     """Summarize the authentication and ACL settings in the cluster's properties."""
     accepted = OPTIONAL if users else OFF
     return {
         "kafka_login": REQUIRED if config.get("enable_sasl") else accepted,
-        "admin_login": REQUIRED if config.get("admin_api_require_auth") else accepted,
+        "admin_login": REQUIRED if LoginPolicy(config, kafka_methods).admin else accepted,
         "mechanisms": [
             name
             for kind in config.get("sasl_mechanisms") or ()
@@ -52,7 +55,9 @@ def read_security_state(client: AdminClient) -> tuple[Row, list[Row], list[Row]]
     """Return the security state of the cluster, that of each broker, and the clients of the last hour."""
     cluster_members = members(client)
     config = client.config.values()
-    state = cluster_state(config, client.security.users())
+    listeners = client.brokers.node_config().get("kafka_api") or ()
+    methods = [each.get("authentication_method") for each in listeners]
+    state = cluster_state(config, client.security.users(), methods)
     brokers: list[Row] = []
     clients: list[Row] = []
     kafka_login = str(state["kafka_login"])

@@ -10,6 +10,7 @@ from typing import Annotated
 
 from typer import Argument, Option
 
+from engine.security.login_policy import LoginPolicy
 from rpk.client import admin
 from rpk.client.users import Users
 from rpk.config import passwords, shared_profile, yaml_file
@@ -62,7 +63,8 @@ def command(
     --profile-file has the addresses, the CA certificate and the credentials. Its recipient runs
     rpk profile create NAME --from-profile FILE.
 
-    Users have full access until the superusers property is set; after that, they need ACLs (rpk security acl create).
+    If the cluster requires logins and has no users, the first becomes its superuser. Users have full access while the
+    superusers property is empty; otherwise they need ACLs (rpk security acl create).
     """
     run = current()
     name = name or new_username
@@ -79,11 +81,10 @@ def command(
     algorithm = parse_mechanism(mechanism)
     saved = _saved_password(profile_file, name)
     password = given[0] if given else saved or passwords.new_password()
-    if superuser:
-        _require_superusers(run)
+    needs_listing = superuser and _needs_listing(run, name)
     with _profile_written(run, profile_file, name, password, algorithm):
         properties = Users(run).create(name, password, algorithm)
-    if superuser and not run.options.dry_run:
+    if needs_listing and not run.options.dry_run:
         from engine.config.list_edits import ListEdit
 
         with admin.connect(run) as client:
@@ -134,11 +135,16 @@ def _profile_written(run: Run, path: str | None, user: str, password: str, mecha
         raise
 
 
-def _require_superusers(run: Run) -> None:
+def _needs_listing(run: Run, name: str) -> bool:
+    """Return whether the user must be added to `superusers`. Raises UsageError if that would restrict other clients."""
     with admin.connect(run) as client:
-        names = superusers(client.config.values())
+        config = client.config.values()
+        if LoginPolicy(config).lacks_superuser and not client.security.users():
+            return False  # the broker makes the first user the superuser
+    names = superusers(config)
     if not names:
         raise UsageError(
             "the cluster has no superusers, and naming the first would restrict all other clients",
             hint="run rpk security enable first, or omit --superuser",
         )
+    return name not in names

@@ -5,14 +5,13 @@ from collections.abc import Mapping
 from msgspec import Struct
 from starlette.requests import Request
 
-from engine.admin.auth import lockout_errors
+from engine.admin.access import AdminAccess
 from engine.admin.body import read_as
 from engine.admin.errors import ApiError
 from engine.admin.query import flag
 from engine.admin.responses import json_response
 from engine.admin.routing import Routes
 from engine.admin.services.state import ClusterView
-from engine.admin.services.users import UserService
 from engine.config.cluster_config import (
     ClusterConfig,
     canonical,
@@ -72,9 +71,11 @@ async def get_config(request: Request, config: ClusterConfig) -> object:
 
 @routes.add("PUT", "/v1/cluster_config")
 async def set_config(
-    request: Request, config: ClusterConfig, state: ClusterView, users: UserService
+    request: Request, config: ClusterConfig, state: ClusterView, access: AdminAccess
 ) -> object:
     """Set or reset cluster properties, or edit items of lists; `dry_run=true` only validates them."""
+    if not state.ready():
+        raise ApiError(503, "the broker is starting")
     force = flag(request, "force", default=False)
     dry_run = flag(request, "dry_run", default=False)
     change = await read_as(request, Change)
@@ -93,7 +94,8 @@ async def set_config(
     before = config.overrides
     changed = {name: value for name, value in values.items() if name not in before or before[name] != value}
     removed = [name for name in dict.fromkeys(removes) if name in before and name not in values]
-    errors = errors or lockout_errors(request.scope, config, changed, removed, users)
+    errors = errors or access.lockout_errors(request.scope, changed, removed)
+    errors = errors or access.denial_errors(changed, removed)
     if errors:
         return json_response(errors, 400)
     notes = {

@@ -5,10 +5,9 @@ import time
 from msgspec import structs, to_builtins
 from starlette.requests import Request
 
-from engine.admin.auth import is_superuser
+from engine.admin.access import AdminAccess
 from engine.admin.routing import Routes
 from engine.admin.services.conditions import ClusterConditions, may_see, visible_event
-from engine.config.cluster_config import ClusterConfig
 from engine.http.audited import USER
 from engine.kafka.permissions import Permissions
 
@@ -16,12 +15,12 @@ routes = Routes()
 
 
 @routes.add("GET", "/v1/cluster/conditions")
-async def list_conditions(request: Request, source: ClusterConditions, config: ClusterConfig) -> object:
+async def list_conditions(request: Request, source: ClusterConditions, access: AdminAccess) -> object:
     """List the problems that the brokers have now, with their causes and fixes."""
     by_node, unchecked_nodes = await source.collect()
     listed = [(node, condition) for node, conditions in by_node.items() for condition in conditions]
     total = len(listed)
-    permissions = _permissions(request, source, config)
+    permissions = _permissions(request, source, access)
     listed = [(node, condition) for node, condition in listed if may_see(permissions, condition)]
     now = time.time()
     return {
@@ -35,10 +34,10 @@ async def list_conditions(request: Request, source: ClusterConditions, config: C
 
 
 @routes.add("GET", "/v1/cluster/conditions/history")
-async def list_ended_conditions(request: Request, source: ClusterConditions, config: ClusterConfig) -> object:
+async def list_ended_conditions(request: Request, source: ClusterConditions, access: AdminAccess) -> object:
     """List the latest problems and outages that have ended, config changes and topic deletions."""
     by_node = await source.collect_history()
-    permissions = _permissions(request, source, config)
+    permissions = _permissions(request, source, access)
     periods = [(node, each) for node, ended in by_node.items() for each in ended or ()]
     listed = [
         {
@@ -58,8 +57,8 @@ async def list_ended_conditions(request: Request, source: ClusterConditions, con
     }
 
 
-def _permissions(request: Request, source: ClusterConditions, config: ClusterConfig) -> Permissions | None:
+def _permissions(request: Request, source: ClusterConditions, access: AdminAccess) -> Permissions | None:
     """Return the caller's permissions; None for a superuser."""
-    if is_superuser(request.scope, config):
+    if access.is_superuser(request.scope):
         return None
     return source.permissions(request.scope[USER], request.client.host if request.client else "")

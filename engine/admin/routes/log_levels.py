@@ -3,14 +3,13 @@
 from starlette.requests import Request
 from starlette.responses import Response
 
-from engine.admin.auth import is_superuser
+from engine.admin.access import AdminAccess
 from engine.admin.errors import ApiError
 from engine.admin.query import flag
 from engine.admin.routing import Routes
 from engine.admin.services.log_levels import LogLevels
 from engine.base.line_writer import STDERR
 from engine.base.logger_names import LOGGERS
-from engine.config.cluster_config import ClusterConfig
 
 SECONDS_DEFAULT = 300
 SECONDS_MAX = 31_536_000
@@ -27,9 +26,9 @@ def _seconds(request: Request) -> int:
 
 
 @routes.add("GET", "/v1/debug/log")
-async def recent_log(request: Request, config: ClusterConfig) -> Response:
+async def recent_log(request: Request, access: AdminAccess) -> Response:
     """Return the last lines of this broker's log. Superusers only."""
-    if not is_superuser(request.scope, config):
+    if not access.is_superuser(request.scope):
         raise ApiError(403, "Forbidden (superuser role required)")
     return Response(STDERR.latest(), media_type="text/plain")
 

@@ -6,11 +6,10 @@ from msgspec import Meta, Struct
 from starlette.requests import Request
 from starlette.responses import Response
 
-from engine.admin.auth import is_superuser
+from engine.admin.access import AdminAccess
 from engine.admin.body import read_as
 from engine.admin.responses import json_response
 from engine.admin.routing import Routes
-from engine.config.cluster_config import ClusterConfig
 from engine.http.audited import USER
 from engine.tiered.service import ObjectStorage
 
@@ -57,11 +56,11 @@ async def reset_archive(request: Request, storage: ObjectStorage) -> object:
 
 
 @routes.add("GET", "/v1/cloud_storage/automated_recovery")
-async def restore_status(request: Request, storage: ObjectStorage, config: ClusterConfig) -> object:
+async def restore_status(request: Request, storage: ObjectStorage, access: AdminAccess) -> object:
     """Report the progress of the latest cluster restore."""
     report = await storage.restore_report()
     # Items name users, ACLs and topics that other users may not list.
-    return {**report.progress(), **report.plan(with_items=is_superuser(request.scope, config))}
+    return {**report.progress(), **report.plan(with_items=access.is_superuser(request.scope))}
 
 
 @routes.add("POST", "/v1/cloud_storage/automated_recovery", dry_run=True)

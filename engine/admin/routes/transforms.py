@@ -6,13 +6,13 @@ from collections.abc import Iterable
 from msgspec import Struct
 from starlette.requests import Request
 
-from engine.admin.auth import is_superuser
+from engine.admin.access import AdminAccess
 from engine.admin.body import read_as, schema_error, validate
 from engine.admin.errors import ApiError
 from engine.admin.query import flag
 from engine.admin.routing import Routes
 from engine.admin.services.transforms import NewTransform, TransformService, Variable, as_pairs
-from engine.config.cluster_config import SECRET_SHOWN, ClusterConfig
+from engine.config.cluster_config import SECRET_SHOWN
 from engine.controller.decisions.commands import ChangeTransform
 from engine.controller.tables.transforms import Transform
 from engine.http.body import read_body
@@ -81,9 +81,9 @@ def _transform_json(
 
 
 @routes.add("GET", "/v1/transform")
-async def list_transforms(request: Request, transforms: TransformService, config: ClusterConfig) -> object:
+async def list_transforms(request: Request, transforms: TransformService, access: AdminAccess) -> object:
     """List the data transforms with their status on each partition."""
-    secrets = is_superuser(request.scope, config)
+    secrets = access.is_superuser(request.scope)
     return [_transform_json(*each, secrets=secrets) for each in await transforms.with_statuses()]
 
 

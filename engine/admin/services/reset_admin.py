@@ -18,6 +18,7 @@ from engine.base.tasks import BackgroundTask
 from engine.config.list_edits import ListEdit
 from engine.controller.decisions.commands import UserChange
 from engine.controller.errors import ControllerError
+from engine.security.login_policy import LoginPolicy
 from engine.security.scram import HASHES, ITERATIONS, ITERATIONS_MAX, ScramCredential
 from engine.security.superusers import SUPERUSERS, superuser_names
 from engine.security.user_names import user_name_error
@@ -37,10 +38,13 @@ BYTES_MAX = 4_096
 class AdminReset:
     """Polls for the reset file. Loop thread only."""
 
-    def __init__(self, controller: "Controller", config: "ClusterConfig", directory: Path) -> None:
+    def __init__(
+        self, controller: "Controller", config: "ClusterConfig", policy: LoginPolicy, directory: Path
+    ) -> None:
         """`directory` is the broker's data directory."""
         self._controller = controller
         self._config = config
+        self._policy = policy
         self._path = directory / FILE
         self._task = BackgroundTask(self._run, "administrator's reset")
 
@@ -70,12 +74,13 @@ class AdminReset:
     async def _reset(self, user: str, credential: ScramCredential) -> None:
         """Store the credential. Raises `ControllerError`, or ValueError if the change is rejected."""
         change = UserChange(user=user, credential=credential, only=True)
+        is_first = not self._controller.users.by_name
         (outcome,) = await self._controller.alter_users([change])
         if outcome.error is not ErrorCode.NONE:
             raise ValueError(outcome.message or outcome.error.name)
         # Without superusers every user may change the cluster; adding one would start enforcing ACLs.
         superusers = superuser_names(self._config.get(SUPERUSERS))
-        if superusers and user not in superusers:
+        if user not in superusers and (superusers or (is_first and self._policy.lacks_superuser)):
             await self._controller.set_cluster_config({}, edits=[ListEdit(name=SUPERUSERS, add=(user,))])
         logger.warning("reset the password of user %s, as requested by a file in the data directory", user)
 

@@ -3,14 +3,14 @@
 Fields and issues are Redpanda's, except `plain_accepted`: a listener here can accept TLS and plaintext at once.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from engine.config.address import Listener
-from engine.config.cluster_config import ClusterConfig
 from engine.kafka.context import Services
 from engine.kafka.login import LoginRules, Logins
 from engine.net.acceptor import ListenerTls, TlsMode
+from engine.security.login_policy import LoginPolicy
 from engine.security.superusers import SUPERUSERS, superuser_names
 from engine.tls.listeners import BrokerTls
 
@@ -26,8 +26,7 @@ class SecurityReport:
     """Bound listeners, in the order of the node configuration."""
     logins: Logins
     tls: BrokerTls
-    requires_login: Callable[[str | None, ClusterConfig], bool]
-    """Whether an HTTP listener with this `authentication_method` requires authentication."""
+    policy: LoginPolicy
 
     def build(self) -> Mapping[str, object]:
         """Return the interfaces, and an alert for each missing protection."""
@@ -73,7 +72,7 @@ class SecurityReport:
 
     def _admin(self) -> Iterator[dict[str, object]]:
         config = self.kafka.cluster_config
-        required = config.boolean("admin_api_require_auth")
+        required = self.policy.admin
         # Without superusers, every user may change everything.
         authorized = required and bool(superuser_names(config.get(SUPERUSERS)))
         for entry in self.kafka.node_config.admin:
@@ -82,7 +81,7 @@ class SecurityReport:
     def _http(self, api: str, listeners: Sequence[Listener]) -> Iterator[dict[str, object]]:
         enforced = self.kafka.authorizer.rules.enforced
         for entry in listeners:
-            required = self.requires_login(entry.authentication_method, self.kafka.cluster_config)
+            required = self.policy.http_listener(entry.authentication_method)
             yield self._listener(api, entry, "BASIC" if required else "None", authorized=enforced)
 
 

@@ -12,9 +12,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from engine.admin.services.state import TIMEOUT_MS
 from engine.base.errors import ChangeRefused
 from engine.config.errors import ConfigError
+from engine.config.list_edits import ListEdit
+from engine.config.property import PropertyValue
 from engine.controller.decisions.commands import UserChange
 from engine.controller.errors import CommandRefused
 from engine.security.errors import LoginFailed
+from engine.security.login_policy import LoginPolicy
 from engine.security.scram import (
     HASHES,
     ITERATIONS,
@@ -24,6 +27,7 @@ from engine.security.scram import (
     password_matches,
     salted_password,
 )
+from engine.security.superusers import SUPERUSERS
 from engine.security.tokens import TOKEN_BYTES_MAX
 from engine.security.user_names import user_name_error
 from engine.wire.error_codes import ErrorCode
@@ -93,6 +97,15 @@ async def credential(mechanism: str, password: str) -> ScramCredential:
     return derive_credential(mechanism, salted, salt, ITERATIONS)
 
 
+def with_first_superuser(
+    properties: Mapping[str, PropertyValue], user: NewUser | None, kafka_methods: Sequence[str | None]
+) -> Mapping[str, PropertyValue]:
+    """Return a new cluster's properties with the bootstrap user as its superuser, if it needs one."""
+    if user is None or not LoginPolicy(properties, kafka_methods).lacks_superuser:
+        return properties
+    return {**properties, SUPERUSERS: [user.name]}
+
+
 async def create_bootstrap_user(controller: "Controller", user: NewUser | None) -> None:
     """Create the bootstrap user of a new cluster, if there is one. Raises `ControllerError`."""
     if user is None or controller.users.by_name:
@@ -106,7 +119,10 @@ async def create_bootstrap_user(controller: "Controller", user: NewUser | None) 
 class UserService:
     """Authenticates and changes users. Changes raise `ChangeRefused` or `ControllerError`."""
 
-    def __init__(self, controller: "Controller", passwords: "PasswordCache", tokens: "TokenChecks") -> None:
+    def __init__(
+        self, controller: "Controller", passwords: "PasswordCache", tokens: "TokenChecks", policy: LoginPolicy
+    ) -> None:
+        self._policy = policy
         self._controller = controller
         self._passwords = passwords
         self._tokens = tokens
@@ -114,6 +130,9 @@ class UserService:
     def names(self) -> Sequence[str]:
         """List the user names in order."""
         return sorted(self._controller.users.by_name)
+
+    def exists(self, name: str) -> bool:
+        return name in self._controller.users.by_name
 
     async def has_password(self, name: str, password: str, address: str) -> bool:
         """Verify a password sent from the client `address`. Raises `LoginPostponed`."""
@@ -130,12 +149,15 @@ class UserService:
         return await self._tokens.check(token)
 
     async def create(self, name: str, password: str, mechanism: str) -> None:
-        """Create a user, unless it exists with this password."""
+        """Create a user, unless it exists with this password. Where logins are required, the first is the superuser."""
         self._check(password, mechanism)
         existing = self._controller.users.credential(name, mechanism)
         if existing is not None and await asyncio.to_thread(password_matches, existing, password):
             return
         new_credential = await credential(mechanism, password)
+        if self._policy.lacks_superuser and not self._controller.users.by_name and not user_name_error(name):
+            # Named first, so that a failure between the two changes leaves no user with unlimited access.
+            await self._controller.set_cluster_config({}, edits=[ListEdit(name=SUPERUSERS, add=(name,))])
         await self._alter(UserChange(user=name, credential=new_credential, exists=False))
 
     async def update(self, name: str, password: str, mechanism: str) -> None:

@@ -184,14 +184,19 @@ SECURITY = (
     list_property(
         "superusers",
         [],
-        "Users that bypass ACLs. With admin_api_require_auth, only they can change the cluster through"
-        " the Admin API; if the list is empty, every authenticated user can.",
+        "Users that bypass ACLs. If the Admin API requires authentication, only they can change the"
+        " cluster through it; if the list is empty, every authenticated user can.",
         one_or_many=True,
     ),
-    off(
+    nullable_flag(
         "admin_api_require_auth",
-        "Whether the Admin API requires authentication (see http_authentication). Metrics and health"
-        " probes are exempt.",
+        "Whether the Admin API requires authentication (see http_authentication). If null, it does once"
+        " Kafka clients must authenticate. The readiness probe is exempt.",
+    ),
+    off(
+        "admin_api_anonymous_metrics",
+        "Whether the Admin API serves metrics, the health overview and the partition balancer's status"
+        " without authentication. They name topics and groups.",
     ),
     list_property(
         "http_allowed_hosts",

@@ -3,12 +3,14 @@
 from collections.abc import Collection, Mapping, Set
 
 from engine.security.acls import are_enforced
+from engine.security.login_policy import (
+    ADMIN_API_REQUIRE_AUTH,
+    ENABLE_SASL,
+    KAFKA_ENABLE_AUTHORIZATION,
+    LoginPolicy,
+)
 from engine.security.superusers import SUPERUSERS, superuser_names
 
-ENABLE_SASL = "enable_sasl"
-"""Requires authentication on every Kafka listener that has no `authentication_method`."""
-ADMIN_API_REQUIRE_AUTH = "admin_api_require_auth"
-KAFKA_ENABLE_AUTHORIZATION = "kafka_enable_authorization"
 SASL_MECHANISMS = "sasl_mechanisms"
 HTTP_AUTHENTICATION = "http_authentication"
 OIDC_DISCOVERY_URL = "oidc_discovery_url"
@@ -114,7 +116,7 @@ def _emptied_superusers_error(before: Mapping[str, object], after: Mapping[str, 
     """
     if not superuser_names(before.get(SUPERUSERS)) or superuser_names(after.get(SUPERUSERS)):
         return None
-    if after.get(ADMIN_API_REQUIRE_AUTH) is True:
+    if LoginPolicy(after).admin:
         return f"without {SUPERUSERS} every user could change the cluster: name at least one"
     if after.get(ENABLE_SASL) is True and after.get(KAFKA_ENABLE_AUTHORIZATION) is None:
         return f"without {SUPERUSERS} ACLs would not be enforced: name at least one, or set {KAFKA_ENABLE_AUTHORIZATION} to false"

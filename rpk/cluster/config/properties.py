@@ -8,7 +8,7 @@ from engine.config.url_credentials import is_masked, mask_setting, with_stored_c
 from rpk.config import yaml_file
 from rpk.config.config_values import property_value
 from rpk.config.keys import suggestion
-from rpk.out.errors import NotFound, OperationFailed, UsageError
+from rpk.out.errors import AuthError, NotFound, OperationFailed, UsageError
 from rpk.out.tables import ADDED, REMOVED, Column, Table, Text
 from rpk.system.polling import wait_until
 
@@ -87,9 +87,15 @@ def apply_and_report(
     from engine.config.broker_overrides import BROKER_OVERRIDES, describe_shadowing
 
     version = write_properties(client, upserts, removes, run.out.notice, edits)
-    after = client.config.values()
-    if client.dry_run:
-        defaults = {name: client.config.schema()[name].get("default") for name in removes}
+    try:
+        after, statuses, is_read = client.config.values(), client.config.status(), True
+    except AuthError:  # the change made the Admin API require a login, which the caller lacks
+        after, statuses, is_read = dict(before), [], False
+        run.out.notice("the Admin API now requires a login: set RPK_USER and RPK_PASS")
+    if client.dry_run or not is_read:
+        defaults = {
+            name: client.config.schema()[name].get("default") if is_read else None for name in removes
+        }
         edited = {edit.name: edit.applied_to(after.get(edit.name)) for edit in edits}
         planned = {name: _shown(client.config.schema(), name, value) for name, value in upserts.items()}
         after = {**after, **planned, **defaults, **edited}
@@ -97,7 +103,7 @@ def apply_and_report(
         {"property": name, "prior": mask_setting(before.get(name)), "new": mask_setting(after.get(name))}
         for name in (*upserts, *(edit.name for edit in edits), *removes)
     ]
-    restart = [row["node_id"] for row in client.config.status() if row.get("restart")]
+    restart = [row["node_id"] for row in statuses if row.get("restart")]
     lines = [f"Successfully updated configuration. New configuration version is {version}."]
     if client.dry_run:
         restart, lines = [], ["The values are valid."]
@@ -124,6 +130,7 @@ def apply_and_report(
     if (
         is_about_bucket
         and (after.get("cloud_storage_enabled") is True or is_switched_off)
+        and is_read
         and not client.dry_run
     ):
         _check_bucket_access(run, client, version)

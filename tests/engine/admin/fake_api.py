@@ -44,9 +44,11 @@ from engine.config.list_edits import as_whole_values
 from engine.controller.freshness import Freshness
 from engine.http.hosts import KnownHosts
 from engine.http.server import HttpListener, HttpServer
+from engine.kafka.permissions import Authorizer
 from engine.metrics.kafka import KafkaMetrics
 from engine.metrics.sources import MetricsSources
 from engine.security.errors import LoginFailed, LoginPostponed
+from engine.security.login_policy import LoginPolicy
 from engine.tiered.recovery.restore_report import RestoreReport
 from engine.tiered.service import ObjectStorage
 from engine.tls.listeners import BrokerTls
@@ -120,6 +122,9 @@ class FakeUsers:
 
     def names(self):
         return sorted(self.known)
+
+    def exists(self, name):
+        return name in self.known
 
     async def has_password(self, name, password, address):
         return name in self.known and self.known[name][0] == password
@@ -229,6 +234,7 @@ class FakeBroker:
         self.tls = FakeTls()
         self.actions = FakeOperations()
         self.users = FakeUsers()
+        self.authorizer = Authorizer()
         self.roles = None
 
     def controller_log(self):
@@ -277,6 +283,8 @@ class FakeBroker:
             ClusterConfig: self.config,
             ClusterOperations: self.actions,
             UserService: self.users,
+            LoginPolicy: LoginPolicy(self.config),
+            Authorizer: self.authorizer,
             RoleService: self.roles,
             LogLevels: LogLevels(3600),
             Internals: self,

@@ -26,15 +26,7 @@ from engine.controller.members.gossip import DrainReport
 from engine.http import protocol as protocol_module
 from engine.http.hosts import KnownHosts
 from engine.http.server import HttpListener, HttpServer
-from tests.engine.admin.fake_api import CLUSTER, FakeBroker, basic
-
-
-@pytest.fixture
-def api():
-    fake = FakeBroker()
-    fake.start()
-    yield fake
-    fake.stop()
+from tests.engine.admin.fake_api import CLUSTER, basic
 
 
 def test_status_and_node(api):
@@ -176,7 +168,8 @@ def test_users(api):
 
 def test_required_authentication_exempts_only_public_routes(api):
     api.users.known["bob"] = ("b:ob", "SCRAM-SHA-512")
-    api.config.replace({"admin_api_require_auth": True, "superusers": ["alice"]}, 1)
+    closed = {"admin_api_require_auth": True, "superusers": ["alice"]}
+    api.config.replace({**closed, "admin_api_anonymous_metrics": True}, 1)
     for path in ("/v1/status/ready", "/metrics", "/public_metrics", "/v1/cluster/health_overview"):
         assert api.call("GET", path)[0] == 200
         assert api.call("GET", path, **basic("alice", "wrong"))[0] == 200
@@ -623,7 +616,7 @@ def test_setting_a_property_without_effect_returns_a_notice(api):
 def test_client_listing_reports_kafka_and_admin_clients(api, monkeypatch):
     api.call("GET", "/v1/brokers", **{"User-Agent": "curl/8"})
     api.call("GET", "/v1/brokers", **{"User-Agent": "curl/8"})
-    api.call("GET", "/public_metrics")
+    api.call("GET", "/v1/status/ready")
     api.call("GET", "/v1/brokers", **basic("alice", "wrong"))
     api.call("GET", "/v1/brokers", **basic("alice", "old"))
     status, response = api.call("GET", "/v1/security/clients")

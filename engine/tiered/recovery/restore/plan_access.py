@@ -7,13 +7,13 @@ from engine.config.cluster_config import CLUSTER_PROPERTIES, check_change
 from engine.controller.decisions.lockout import (
     AUTHENTICATION_PROPERTIES,
     HTTP_AUTHENTICATION,
-    KAFKA_ENABLE_AUTHORIZATION,
     SASL_MECHANISMS,
 )
 from engine.controller.tables.records import Json
 from engine.controller.tables.restore import CONFLICT, FAILED, KEPT, PROPERTY, USER, RestoreItem
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.users import CredentialSet
+from engine.security.login_policy import KAFKA_ENABLE_AUTHORIZATION
 from engine.security.superusers import SUPERUSERS, superuser_names
 from engine.tiered.recovery.restore.specs import records_spec
 

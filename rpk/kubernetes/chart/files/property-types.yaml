@@ -60,6 +60,7 @@ integer: [
   transaction_coordinator_replication
   ]
 boolean: [
+  admin_api_anonymous_metrics,
   admin_api_require_auth, aggregate_metrics, audit_enabled, auto_create_topics_enabled,
   cloud_storage_attempt_cluster_restore_on_bootstrap, cloud_storage_disable_tls,
   cloud_storage_enable_compacted_topic_reupload, cloud_storage_enable_remote_read, cloud_storage_enable_remote_write,
