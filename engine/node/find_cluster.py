@@ -6,10 +6,12 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
 from engine.base.errors import OperatingError
+from engine.config.open_start import is_open_start
 from engine.controller.decisions.membership import decommissioned
 from engine.controller.errors import RegistrationRefused
 from engine.controller.members.formation import Formation, MetadataStatus
 from engine.controller.members.membership import Membership
+from engine.node.join_policy import JoinPolicy
 from engine.node.join_secret import read_join_secret
 from engine.node.local_parts import LocalParts
 from engine.node.lost_metadata import (
@@ -25,6 +27,7 @@ from engine.node.validation import needs_rpc_listener
 from engine.rpc.errors import HelloRefused, Refusal
 from engine.rpc.hello import NO_UUID, Hello, Identity
 from engine.rpc.network import RpcNetwork
+from engine.security.login_policy import LoginPolicy
 from engine.tls.enrollment import forget_joining, read_joining
 
 logger = logging.getLogger(__name__)
@@ -102,6 +105,16 @@ async def find_cluster(local: LocalParts, identity: BrokerIdentity, stops: StopS
         # `shards/plan.py` puts the first shard before all other seeds.
         first_shard=(seeds[0], shard.host_id) if shard is not None and shard.index else None,
     )
+    policy = LoginPolicy(local.cluster_config, config.kafka_methods)
+    network.handlers.check_guest = JoinPolicy(
+        lambda: (policy.kafka or policy.admin) and not is_open_start(),
+        lambda: [
+            own_address[0],
+            config.rpc_server.host,
+            *(host for host, _ in seeds),
+            *(peer.host for peer in network.peers().values()),
+        ],
+    ).check
     formation.metadata = lambda: MetadataStatus(local_metadata_state(local.storage))
     formation.serve()
     stops.push("network", network.close)

@@ -15,6 +15,8 @@ The listener reveals its identity only after the proof. It grants access as foll
 | proves nothing, while the cluster secret is not yet required (`Secrets.required`) | member, as in releases without secrets |
 | any other | rejected |
 
+A cluster that requires logins also checks the address of a guest that proves nothing (`Handlers.check_guest`).
+
 Protocol version 2 has no secrets: WELCOME or REFUSED follows its HELLO directly, according to the same table.
 """
 

@@ -51,6 +51,8 @@ class Handlers:
         self.messages: dict[int, MessageHandler] = {}
         self.requests: dict[int, RequestHandler] = {}
         self.for_guests: set[int] = set()
+        self.check_guest: Callable[[str], Awaitable[None]] | None = None
+        """Raises `OperatingError` if a guest without a join secret or a certificate may not call from this address."""
         """Requests that brokers may make before they are members."""
 
 
@@ -184,6 +186,7 @@ class Caller:
         self._link: Link | None = None
         self._tasks = TaskSet()
         self._guest_timer: asyncio.TimerHandle | None = None
+        self._is_unproven_guest = False
         self._claimant = b""
         """The last other process that claimed this caller's node id."""
         self._claimed_at = 0.0
@@ -335,6 +338,7 @@ class Caller:
             self._server.on_member(result.peer.node_id, link.encrypted)
         else:
             link.handshake_done(GUEST_BYTES_MAX)
+            self._is_unproven_guest = not self._shared.secrets.join and not link.certificate
             self._guest_timer = self._shared.loop.call_later(
                 self._shared.config.guest_ms / 1000,
                 self.close,
@@ -368,6 +372,8 @@ class Caller:
         started: float,
     ) -> None:
         try:
+            if self._is_unproven_guest:
+                await self._check_guest(link.peer_host)
             response = await handler(self.node_id, payload)
         except OperatingError as error:
             self._respond(link, Kind.ERROR, method, correlation, (str(error).encode(),), started)
@@ -378,6 +384,18 @@ class Caller:
             raise
         else:
             self._respond(link, Kind.RESPONSE, method, correlation, response, started)
+
+    async def _check_guest(self, host: str) -> None:
+        check = self._server.handlers.check_guest
+        try:
+            if check is not None:
+                await check(host)
+        except OperatingError as error:
+            logger.warning("a broker at %s may not join: %s", host, error, extra=REPORTED)
+            CALLER_REFUSED.report(
+                f"a broker without a node id at {host}", str(error), fix=FIXES[Refusal.SECRET]
+            )
+            raise
 
     def _respond(
         self, link: Link, kind: Kind, method: int, correlation: int, payload: Payload, started: float

@@ -44,7 +44,7 @@ from engine.controller.tables.versions import (
     common_version,
 )
 from engine.model.ids import NO_NODE
-from engine.rpc.errors import HelloRefused, RpcError
+from engine.rpc.errors import HelloRefused, RemoteError, RpcError
 from engine.rpc.messages import BrokerDescription, CommandRequest
 from engine.rpc.methods import Method
 from engine.storage.disk import Disk
@@ -492,6 +492,8 @@ class Formation:
             )
         except HelloRefused as error:
             raise RegistrationRefused(f"{_address_text(seed)} refuses this broker: {error}") from error
+        except RemoteError as error:  # not fatal: it may know this broker's address once a name resolves
+            logger.warning("%s refuses this broker: %s", _address_text(seed), error)
         except RpcError as error:
             logger.debug("%s does not answer: %s", _address_text(seed), error)
         return None
