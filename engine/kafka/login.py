@@ -44,6 +44,8 @@ LARGE_SENDERS_MAX = 32
 """Number of unauthenticated clients that may exceed `UNAUTHENTICATED_BYTES_MAX` at the same time (16 MiB in total)."""
 SECONDS_MAX = 60.0
 """Authentication timeout, after which the client is disconnected."""
+OLD_PASSWORD_S = 5.0
+"""How long a session outlasts its password, so that the request that changed it still gets its response."""
 FAILURES_PER_SECOND = 20
 """Rate limit for authentication failures. Clients with a stale or missing password reconnect immediately,
 each time with a new TLS handshake. Delaying their failures keeps them from starving other clients.
@@ -129,6 +131,11 @@ class Logins:
     def account(self, user: str) -> "Account | None":
         return self.users().accounts.get(user)
 
+    def credentials(self, user: str, mechanism: str = PLAIN) -> frozenset[ScramCredential]:
+        """Return the stored credentials that a login with this mechanism may have used."""
+        stored = self.users().by_name.get(user, {})
+        return frozenset(each for name, each in stored.items() if mechanism in (PLAIN, name))
+
     def failure_delay_s(self, now: float) -> float:
         """Schedule the next authentication failure and return its delay. `now` is event loop time."""
         due = max(self._last_failure_at, now) + 1 / FAILURES_PER_SECOND
@@ -207,11 +214,13 @@ class Logins:
             connection.require_login()
 
     def users_changed(self, connections: "Iterable[KafkaConnection]") -> None:
-        """Close the connections of deleted users."""
+        """Close the connections of deleted users, and soon those that logged in with a replaced password."""
         access.LOGIN_FAILED.clear()
         for connection in connections:
             if connection.login and (reason := self.revocation(connection.listener, connection.login)):
                 connection.close_for(reason)
+            elif connection.login:
+                connection.login.check_password()
 
     def revocation(self, listener: str, login: "Login | None") -> str | None:
         """Return why a connection's login, or its lack of one, is no longer accepted; None if it is."""
@@ -232,8 +241,10 @@ class Login:
     __slots__ = (
         "_account",
         "_connection",
+        "_credentials",
         "_exchange",
         "_logins",
+        "_offered",
         "_timer",
         "mechanism",
         "raw",
@@ -250,6 +261,10 @@ class Login:
         )
         self._account: Account | None = None
         """The account whose credential the first exchange used."""
+        self._credentials: frozenset[ScramCredential] = frozenset()
+        """The credentials that the session depends on; none for an external user."""
+        self._offered: frozenset[ScramCredential] | None = None
+        """The credentials that the current exchange verifies against, once it has named its user."""
         self.user = ""
         """The authenticated user; empty before the login."""
         self.mechanism = ""
@@ -262,6 +277,16 @@ class Login:
     def has_account(self, user: str) -> bool:
         """Return whether `user` still names the account that this connection authenticates with."""
         return self._account is not None and self._logins.account(user) is self._account
+
+    def check_password(self) -> None:
+        """Schedule the end of the session if its password was replaced. Reauthenticating in time cancels that."""
+        if not self._credentials <= self._logins.credentials(self.user):
+            self._credentials = frozenset()
+            self.end()
+            reason = f"the password of user {self.user} was changed"
+            self._timer = self._connection.services.loop.call_later(
+                OLD_PASSWORD_S, self._connection.close_for, reason
+            )
 
     def may_send_large(self) -> bool:
         """Whether the client may send more than `UNAUTHENTICATED_BYTES_MAX` at once before it logs in."""
@@ -278,6 +303,7 @@ class Login:
             self._logins.report(access.MECHANISM_DISABLED, self._connection, problem)
             return offered
         self._exchange = self._logins.begin(mechanism, self._connection.peer_host)
+        self._offered = None
         if not self.user:
             self._account = None
         self.raw = raw
@@ -311,6 +337,8 @@ class Login:
             ) from None
         # SCRAM reads the credential in its first step, and the user may be replaced before the second.
         self._account = self._account or self._logins.account(exchange.user)
+        if self._offered is None:
+            self._offered = self._logins.credentials(exchange.user, exchange.mechanism)
         if not exchange.done:
             return response, 0
         self._exchange = None
@@ -323,7 +351,10 @@ class Login:
         if exchange.mechanism not in EXTERNAL_USER_MECHANISMS and not self.has_account(exchange.user):
             self._audit(exchange, "the user was deleted")
             raise LoginFailed(f"user {exchange.user} was deleted")
-        self.user, self.mechanism = exchange.user, exchange.mechanism
+        if not self._offered <= self._logins.credentials(exchange.user):
+            self._audit(exchange, "the password was changed")
+            raise LoginFailed(f"the password of user {exchange.user} was changed")
+        self.user, self.mechanism, self._credentials = exchange.user, exchange.mechanism, self._offered
         self._audit(exchange, "")
         return response, self._logged_in(exchange.expires_at_s)
 

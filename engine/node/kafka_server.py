@@ -15,7 +15,7 @@ from engine.controller.tables.quotas import QuotaRemoved, QuotaSet
 from engine.controller.tables.records import Record
 from engine.controller.tables.roles import RoleChanged, RoleRemoved
 from engine.controller.tables.snapshot import SnapshotPart
-from engine.controller.tables.users import CredentialRemoved
+from engine.controller.tables.users import CredentialRemoved, CredentialSet
 from engine.coordinator.groups.coordinator import GroupCoordinator
 from engine.coordinator.share.dead_letters import DeadLetters
 from engine.coordinator.share.leader import ShareLeader
@@ -222,7 +222,7 @@ def _watch_authentication(local: LocalParts, controller: Controller, logins: Log
         logins.tokens.apply(token_rules(local.cluster_config))
 
     def records_applied(records: Sequence[Record]) -> None:
-        if any(isinstance(record, CredentialRemoved | SnapshotPart) for record in records):
+        if any(isinstance(record, CredentialRemoved | CredentialSet | SnapshotPart) for record in records):
             logins.users_changed(connections())
 
     logins.tokens.apply(token_rules(local.cluster_config))

@@ -50,7 +50,7 @@ def serve_proxy(
     consumers = Consumers(proxy_cluster, settings)
     streams = Streams(proxy_cluster, budget, lambda: (kafka.logins.rules.session_ms or inf) / 1000)
     logins = HttpAuth(local, cluster.controller, kafka, settings.api, server.addresses)
-    sessions = Sessions(kafka.logins.account, logins.login_required, local.clock)
+    sessions = Sessions(kafka.logins, logins.login_required, local.clock)
     end_plain = local.tls.end_plain["kafka"]
     local.tls.end_plain["kafka"] = lambda: end_plain() + server.end_plain()
     http_audit, freshness = HttpAudit(audit, HTTP_PROXY), cluster.controller.freshness

@@ -1,14 +1,17 @@
 """Tracks whether an authentication is still valid, for long-lived streams, polls and consumers.
 
-As for Kafka connections, access ends when the user is deleted, when the token expires, or, for an anonymous
-client, when the listener starts to require authentication. A password change does not end it.
+As for Kafka connections, access ends when the user is deleted or gets another password, when the token expires, or, for an anonymous
+client, when the listener starts to require authentication.
 """
 
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from engine.base.clock import Clock
 from engine.proxy.errors import UNAUTHENTICATED, ProxyError
+
+if TYPE_CHECKING:
+    from engine.kafka.login import Logins
 
 
 class Login(NamedTuple):
@@ -29,11 +32,9 @@ class Login(NamedTuple):
 class Sessions:
     """Issues the `Login` objects of one proxy. Loop thread only."""
 
-    def __init__(
-        self, account: Callable[[str], object], login_required: Callable[[int], bool], clock: Clock
-    ) -> None:
-        """`account` returns a user's account or None, and `login_required` whether a port requires authentication."""
-        self._account = account
+    def __init__(self, logins: "Logins", login_required: Callable[[int], bool], clock: Clock) -> None:
+        """`login_required` returns whether a port requires authentication."""
+        self._logins = logins
         self._login_required = login_required
         self._clock = clock
 
@@ -46,5 +47,14 @@ class Sessions:
         if token_expires_s is not None:  # a token's user need not exist in the cluster
             expires_ms = token_expires_s * 1000
             return Login(expiry=lambda: "the token has expired" if self._clock.wall_ms() > expires_ms else "")
-        account = self._account(user)
-        return Login(lambda: "" if account and self._account(user) is account else f"user {user} was deleted")
+        logins = self._logins
+        account, credentials = logins.account(user), logins.credentials(user)
+
+        def revocation() -> str:
+            if not account or logins.account(user) is not account:
+                return f"user {user} was deleted"
+            return (
+                "" if credentials <= logins.credentials(user) else f"the password of user {user} was changed"
+            )
+
+        return Login(revocation)

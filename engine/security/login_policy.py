@@ -53,9 +53,13 @@ class LoginPolicy:
         return isinstance(methods, list) and "OIDC" in methods
 
     @property
+    def superusers(self) -> frozenset[str]:
+        return superuser_names(self._properties.get(SUPERUSERS))
+
+    @property
     def lacks_superuser(self) -> bool:
         """Whether logins protect the cluster and it names no superuser, so that every user could take it over."""
-        return self.admin and not superuser_names(self._properties.get(SUPERUSERS))
+        return self.admin and not self.superusers
 
     @property
     def ignores_acls(self) -> bool:
@@ -67,7 +71,7 @@ class LoginPolicy:
             and not are_enforced(
                 switch=None,
                 sasl=properties.get(ENABLE_SASL) is True,
-                superusers=superuser_names(properties.get(SUPERUSERS)),
+                superusers=self.superusers,
             )
         )
 

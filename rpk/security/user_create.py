@@ -14,6 +14,7 @@ from engine.security.login_policy import LoginPolicy
 from rpk.client import admin
 from rpk.client.users import Users
 from rpk.config import passwords, shared_profile, yaml_file
+from rpk.config.address_sources import KAFKA
 from rpk.config.passwords import read_password
 from rpk.config.run import Run, current
 from rpk.config.shared_flags import PasswordFile, PasswordStdin
@@ -34,6 +35,7 @@ EXAMPLES = (
 )
 OUTPUT = {**DONE_FIELDS, "user": "string", "mechanism": "string", "password": "string; only if generated"}
 DRY_RUN = True
+ACLS_TIMEOUT_S = 3.0
 
 
 def command(
@@ -100,6 +102,32 @@ def command(
             f"rpk profile create NAME --from-profile {shlex.quote(os.path.basename(profile_file))}"
         )
     if acls_enforced(properties) and not superuser and name not in superusers(properties):
+        _report_acls(run, name)
+
+
+def _report_acls(run: Run, name: str) -> None:
+    """List the ACLs that already apply to a new user: they belong to its name, and outlast an earlier user of it."""
+    from rpk.client.deadline import Deadline
+    from rpk.client.kafka.acls import EVERY_ACL
+    from rpk.client.kafka.client import KafkaClient
+
+    filters = [EVERY_ACL._replace(principal=f"User:{each}") for each in (name, "*")]
+    try:
+        run.check_addresses(run, KAFKA)
+        with KafkaClient(run.settings, Deadline(ACLS_TIMEOUT_S), debug=run.debug) as client:
+            acls = client.acls.describe(filters)
+    except RpkError as error:
+        run.out.notice(f"cannot list the ACLs that already apply to {name}: {error.message}")
+        acls = []
+    if acls:
+        rows = [
+            f"  {acl.principal} {acl.permission} {acl.operation} on {acl.resource_type} {acl.resource_name} "
+            f"({acl.pattern}, from {acl.host})"
+            for acl in acls
+        ]
+        for line in (f"these ACLs already apply to {name}:", *rows):
+            run.out.notice(line)
+    else:
         run.out.notice(
             f"{name} is limited to what ACLs allow; to grant access to all topics and groups: "
             f"rpk security acl create --allow-principal {shlex.quote(name)} --operation all --topic '*' --group '*'"

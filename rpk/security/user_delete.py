@@ -25,7 +25,7 @@ def command(
 ) -> None:
     """Delete a user and close the user's connections.
 
-    The last user cannot be deleted while enable_sasl is true, because no client could authenticate. Deleting a nonexistent user
+    The user's roles and superuser status end too. ACLs belong to the name, and stay. The last user cannot be deleted while enable_sasl is true, because no client could authenticate. Deleting a nonexistent user
     is not an error.
     """
     run = current()

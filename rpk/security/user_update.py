@@ -40,8 +40,8 @@ def command(
 ) -> None:
     """Change a user's password.
 
-    The old password becomes invalid for all mechanisms. Connected clients stay connected until their session expires
-    (kafka_sasl_max_reauth_ms).
+    The old password becomes invalid for all mechanisms. Clients that logged in with it are disconnected within seconds;
+    to rotate without an interruption, create a second user.
     """
     run = current()
     chosen = read_password(run, password_file, from_stdin=password_stdin)

@@ -151,8 +151,7 @@ class UserService:
     async def create(self, name: str, password: str, mechanism: str) -> None:
         """Create a user, unless it exists with this password. Where logins are required, the first is the superuser."""
         self._check(password, mechanism)
-        existing = self._controller.users.credential(name, mechanism)
-        if existing is not None and await asyncio.to_thread(password_matches, existing, password):
+        if await self._matching(name, password, mechanism):
             return
         new_credential = await credential(mechanism, password)
         if self._policy.lacks_superuser and not self._controller.users.by_name and not user_name_error(name):
@@ -161,15 +160,26 @@ class UserService:
         await self._alter(UserChange(user=name, credential=new_credential, exists=False))
 
     async def update(self, name: str, password: str, mechanism: str) -> None:
-        """Replace all of a user's credentials."""
+        """Replace all of a user's credentials. An unchanged password keeps its credential, and so its sessions."""
         self._check(password, mechanism)
-        new_credential = await credential(mechanism, password)
+        new_credential = await self._matching(name, password, mechanism) or await credential(
+            mechanism, password
+        )
         await self._alter(UserChange(user=name, credential=new_credential, exists=True, only=True))
 
     async def delete(self, name: str) -> None:
-        """Delete the user if it exists."""
-        if name in self._controller.users.by_name:
+        """Delete the user if it exists, with its roles and superuser status."""
+        # The controller cannot check this where only a listener requires logins.
+        if self._policy.admin and set(filter(self.exists, self._policy.superusers)) == {name}:
+            raise ChangeRefused(400, f"{name} is the last superuser: name another user in {SUPERUSERS} first")
+        if self.exists(name):
             await self._alter(UserChange(user=name))
+
+    async def _matching(self, name: str, password: str, mechanism: str) -> ScramCredential | None:
+        existing = self._controller.users.credential(name, mechanism)
+        return (
+            existing if existing and await asyncio.to_thread(password_matches, existing, password) else None
+        )
 
     @staticmethod
     def _check(password: str, mechanism: str) -> None:

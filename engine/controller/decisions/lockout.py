@@ -96,6 +96,8 @@ def deletion_lockout(properties: Mapping[str, object], users: Set[str], user: st
         return f"{user} is the last of the {SUPERUSERS}, who alone may change the cluster: name another user there first"
     if not _acl_lockout(properties, users) and _acl_lockout(properties, others):
         return f"{user} is the last superuser, and ACLs are enforced: name another user in {SUPERUSERS} first"
+    if LoginPolicy(properties).admin and superuser_names(properties.get(SUPERUSERS)) & users == {user}:
+        return f"{user} is the last superuser: name another user in {SUPERUSERS} first"
     return None
 
 
@@ -116,7 +118,7 @@ def _emptied_superusers_error(before: Mapping[str, object], after: Mapping[str, 
     """
     if not superuser_names(before.get(SUPERUSERS)) or superuser_names(after.get(SUPERUSERS)):
         return None
-    if LoginPolicy(after).admin:
+    if after.get(ADMIN_API_REQUIRE_AUTH) is True:
         return f"without {SUPERUSERS} every user could change the cluster: name at least one"
     if after.get(ENABLE_SASL) is True and after.get(KAFKA_ENABLE_AUTHORIZATION) is None:
         return f"without {SUPERUSERS} ACLs would not be enforced: name at least one, or set {KAFKA_ENABLE_AUTHORIZATION} to false"

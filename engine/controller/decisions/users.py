@@ -3,14 +3,18 @@
 import hashlib
 from collections import Counter
 
+from engine.config.list_edits import ListEdit, as_whole_values
 from engine.controller.decisions.commands import AlterUsers, UserChange, UserOutcome
 from engine.controller.decisions.decision import Decision
 from engine.controller.decisions.lockout import deletion_lockout
-from engine.controller.tables.records import Record
+from engine.controller.tables.cluster_config import ClusterConfigChanged
+from engine.controller.tables.records import Record, as_json
+from engine.controller.tables.roles import RoleChanged
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.users import CredentialRemoved, CredentialSet, LoginSecretSet
 from engine.controller.tables.versions import ACCOUNT_IDS
 from engine.security.scram import HASHES, ITERATIONS, ITERATIONS_MAX, SALT_BYTES_MAX, ScramCredential
+from engine.security.superusers import SUPERUSERS, superuser_names
 from engine.security.user_names import user_name_error
 from engine.wire.error_codes import ErrorCode
 
@@ -39,9 +43,26 @@ def decide_users(state: ClusterState, command: AlterUsers) -> Decision:
         outcomes[change.user] = UserOutcome(user=change.user)
         records += _records(state, change, command.secret)
         _track_change(change, user_mechanisms)
+    records += _revocations(state, sorted(state.users.by_name.keys() - user_mechanisms.keys()))
     if records and not state.users.secret:
         records.insert(0, LoginSecretSet(secret=command.secret))
     return Decision(records=records, users=list(outcomes.values()))
+
+
+def _revocations(state: ClusterState, deleted: list[str]) -> list[Record]:
+    """Return the records that end the roles and superuser status of deleted users, which a namesake must not inherit."""
+    principals = {f"User:{user}" for user in deleted}
+    records: list[Record] = [
+        RoleChanged(role=role, removed=tuple(sorted(members & principals)))
+        for role, members in (state.roles.members.items() if deleted else ())
+        if members & principals
+    ]
+    if superusers := superuser_names(state.config.values.get(SUPERUSERS)).intersection(deleted):
+        edit = ListEdit(name=SUPERUSERS, remove=tuple(sorted(superusers)))
+        lists, emptied = as_whole_values([edit], state.config.values)
+        version = state.config.version + 1
+        records.append(ClusterConfigChanged(version=version, upserts=as_json(lists), removes=tuple(emptied)))
+    return records
 
 
 _Failure = tuple[ErrorCode, str]

@@ -1,4 +1,6 @@
-"""A session ends with its account, however the broker learns of the deletion."""
+"""A session ends with its account or password, however the broker learns of the change."""
+
+import asyncio
 
 import pytest
 
@@ -32,34 +34,44 @@ def set_password(state, password):
 
 
 @pytest.mark.parametrize(("version", "source"), [(26, "log"), (27, "log"), (27, "snapshot")])
-@pytest.mark.parametrize("is_deleted", [False, True])
-def test_sessions_survive_a_new_password_but_not_a_new_account(with_engine, version, source, is_deleted):
+@pytest.mark.parametrize(("is_deleted", "password"), [(False, "secret"), (False, "second"), (True, "third")])
+def test_sessions_end_with_their_account_or_password(
+    with_engine, monkeypatch, version, source, is_deleted, password
+):
+    monkeypatch.setattr("engine.kafka.login.OLD_PASSWORD_S", 0)
+
     async def scenario(engine, connect):
         leader, follower = cluster_state(version), cluster_state(version)
         logins = require_sasl(engine, lambda: follower.users)
         client = await connect()
         await log_in(client)
-        stream = Sessions(logins.account, bool, ManualClock()).login("alice", 1, None)
+        stream = Sessions(logins, bool, ManualClock()).login("alice", 1, None)
         records = set_password(leader, None) if is_deleted else []
-        records += set_password(leader, "second")
+        records += set_password(leader, password)
         for record in records if source == "log" else snapshot.parts_of(leader.snapshot(), CODEC):
             assert CODEC.needs(record) <= version
             follower.replay(CODEC.decode(*CODEC.encode(record)))
         logins.users_changed(list(engine.server.connections))
-        assert await is_served(client) != is_deleted
-        assert bool(stream.revocation()) == is_deleted
+        await asyncio.sleep(0.01)  # a later timer than the one that closes the connection
+        assert await is_served(client) == (password == "secret")
+        assert ("deleted" in stream.revocation(), bool(stream.revocation())) == (
+            is_deleted,
+            password != "secret",
+        )
 
     with_engine(scenario)
 
 
-def test_exchange_that_began_with_the_deleted_account_fails(with_engine):
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_exchange_that_began_with_the_old_password_fails(with_engine, is_deleted):
     async def scenario(engine, connect):
         state = cluster_state(27)
         require_sasl(engine, lambda: state.users)
         client, exchange = await connect(), Scram("SCRAM-SHA-256", "alice", "secret", "nonce")
         await client.request(ApiKey.SASL_HANDSHAKE, 1, {"mechanism": "SCRAM-SHA-256"})
         challenge = await authenticate(client, exchange.first())
-        set_password(state, None)
+        if is_deleted:
+            set_password(state, None)
         set_password(state, "second")
         response = await authenticate(client, exchange.final(bytes(challenge.auth_bytes)))
         assert response.error_code == ErrorCode.SASL_AUTHENTICATION_FAILED

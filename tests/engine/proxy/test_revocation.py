@@ -134,12 +134,12 @@ def test_a_revoked_acl_ends_streams_and_waiting_reads(closed):
 
 
 @pytest.mark.integration
-def test_a_stream_outlives_a_new_password_until_its_session_ends(closed):
+def test_a_stream_ends_with_its_password_or_its_session(closed):
     closed.create_reader("rotated")
     with closed.tail("rotated") as stream:
         events = iter(stream)
         assert next(events)[1]["value"] == "1"
-        closed.admin("PUT", "/v1/security/users/rotated", {"password": "other", "algorithm": "SCRAM-SHA-256"})
+        closed.admin("PUT", "/v1/security/users/rotated", {"password": PASSWORD})
         closed.proxy.produce("rotated", {"value": 2})
         assert next(events)[1]["value"] == "2"
         closed.configure(kafka_sasl_max_reauth_ms=1000)
@@ -147,6 +147,11 @@ def test_a_stream_outlives_a_new_password_until_its_session_ends(closed):
             assert read_remaining(events) == []
         finally:
             closed.configure(kafka_sasl_max_reauth_ms=None)
+    with closed.tail("rotated") as stream:
+        events = iter(stream)
+        assert [next(events)[1]["value"] for _ in range(2)] == ["1", "2"]
+        closed.admin("PUT", "/v1/security/users/rotated", {"password": "other"})
+        assert read_remaining(events) == [40101]
 
 
 @pytest.mark.integration
@@ -167,7 +172,7 @@ def test_a_stream_ends_with_its_token(closed):
 
 def test_a_client_without_a_login_loses_access_when_its_listener_requires_one():
     closed_ports = {1}
-    login = Sessions(lambda _user: False, closed_ports.__contains__, ManualClock()).login(None, 2, None)
+    login = Sessions(None, closed_ports.__contains__, ManualClock()).login(None, 2, None)
     login.check()
     closed_ports.add(2)
     with pytest.raises(ProxyError, match="now requires authentication"):

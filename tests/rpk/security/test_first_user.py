@@ -31,6 +31,9 @@ def test_a_later_user_can_neither_read_nor_take_over(tmp_path, connect, way):
         assert rpk("admin", "topic", "create", "payroll").status == 0
         assert rpk("admin", *DENY).status == 0
         assert rpk("intern", "topic", "describe", "payroll").status == 4
+        assert rpk("admin", "security", "user", "delete", "intern").status == 0
+        again = rpk("admin", "security", "user", "create", "intern", "-p", "intern-1")
+        assert "User:intern deny all on topic payroll" in again.stderr
         takeover = ("security", "user", "update", "admin", "--new-password=x", "--mechanism=SCRAM-SHA-256")
         assert rpk("intern", *takeover).status == 4
         assert "--operation describe --cluster" in " ".join(

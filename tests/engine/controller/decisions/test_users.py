@@ -1,6 +1,6 @@
 """SCRAM user changes: each is decided independently, and none may lock out all users."""
 
-from engine.controller.decisions.commands import AlterUsers, SetClusterConfig, UserChange
+from engine.controller.decisions.commands import AlterUsers, ChangeRole, SetClusterConfig, UserChange
 from engine.controller.tables.state import CODEC, ClusterState
 from engine.controller.tables.versions import BASELINE
 from engine.wire.error_codes import ErrorCode
@@ -68,6 +68,21 @@ def test_new_password_can_delete_the_credentials_of_other_mechanisms(state):
     assert len(state.users.by_name["a"]) == 2
     alter_users(state, UserChange(user="a", credential=scram_credential(key=b"new"), only=True))
     assert state.users.by_name["a"] == {"SCRAM-SHA-256": scram_credential(key=b"new")}
+
+
+def test_a_deleted_user_loses_its_roles_and_superuser_status(state):
+    alter_users(state, *(UserChange(user=name, credential=scram_credential()) for name in "abc"))
+    execute(state, SetClusterConfig(upserts={"superusers": ["User:a", "b", "c"], "enable_sasl": True}))
+    execute(state, ChangeRole(role="readers", add=("User:a", "User:c"), create=True))
+    assert alter_users(state, UserChange(user="a"), UserChange(user="b")) == {"a": OK, "b": OK}
+    assert (state.config.values["superusers"], state.roles.members) == (["c"], {"readers": {"User:c"}})
+
+
+def test_the_last_superuser_of_a_closed_admin_api_is_not_deleted(state):
+    alter_users(state, *(UserChange(user=name, credential=scram_credential()) for name in "ab"))
+    properties = {"superusers": ["a"], "enable_sasl": True, "kafka_enable_authorization": False}
+    execute(state, SetClusterConfig(upserts=properties))
+    assert alter_users(state, UserChange(user="a")) == {"a": ErrorCode.UNACCEPTABLE_CREDENTIAL}
 
 
 def test_deleting_the_last_credential_deletes_the_user(state):
