@@ -22,6 +22,7 @@ from engine.base.conditions import Kind
 from engine.base.errors import OperatingError
 from engine.base.exit_codes import ExitCode
 from engine.base.line_writer import STDERR
+from engine.base.private_directory import close_to_others
 from engine.base.startup import StartFailed, config_failure, system_failure
 from engine.base.tasks import end_tasks
 from engine.config.errors import ConfigError
@@ -35,7 +36,6 @@ from engine.node.crash_loop import CrashLoop
 from engine.node.memory import plan_memory
 from engine.node.node_file import load_node_file, log_start, report_settings
 from engine.node.pid_file import PidFile
-from engine.node.private_files import close_to_others
 from engine.node.readiness import announce, notify, process_age_s, ready_line, start_watchdog
 from engine.node.shard import Serving, Shard
 from engine.node.shards.directories import check_no_shard_omitted, mark_decommissioned
@@ -125,7 +125,9 @@ def _run_configured(config: NodeConfig, arguments: Arguments, started: float) ->
         disk = SlowableDisk()
     try:
         validate_shard(config, arguments, disk)
-        close_to_others(config.data_directory)
+        for directory in (root, config.cloud_storage_cache_directory):
+            if directory is not None:
+                close_to_others(directory)
         if arguments.shard is None:
             enroll(config, disk, arguments.join_token_file)
     except StartFailed:

@@ -20,10 +20,12 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from functools import cached_property
 from http import HTTPStatus
+from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 from uuid import uuid4
 
 from engine.base import platform
+from engine.base.private_directory import close_to_others
 from engine.base.rates import TokenBucket
 from engine.config.cluster_config import bucket_directory
 from engine.config.extras import how_to_install
@@ -417,7 +419,9 @@ def _open(settings: StoreSettings, retries_max: int, *, bulk_delete: bool = True
 
     folder = settings.folder
     if folder is not None:
-        return LocalStore(folder, mkdir=True)
+        store = LocalStore(folder, mkdir=True)
+        close_to_others(Path(folder))
+        return store
     options: dict[str, Any] = {
         "allow_http": settings.disable_tls,
         "connect_timeout": timedelta(seconds=5),

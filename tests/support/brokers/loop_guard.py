@@ -103,6 +103,7 @@ EXCEPTIONS = {
     "recording a decommission": [Under("engine.node.shards.directories:mark_decommissioned")],
     "opening a bucket": [
         Under("engine.objectstore.store:_open", ("open",)),
+        Under("engine.base.private_directory:close_to_others"),
         Under("engine.tiered.read.service:bucket", ("stat",)),
     ],
     "explaining a missing package": [Under("engine.config.extras:how_to_install")],
