@@ -1,12 +1,25 @@
 """Addresses, listeners and TLS settings of the node file."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 
 from engine.config.section import Section
 
 UNSPECIFIED = frozenset({"0.0.0.0", "::", "[::]", ""})  # only for comparisons
 AUTHENTICATION_METHODS = ("none", "sasl", "mtls_identity")
+ADDRESS_KEYS = ("address", "port")
+_LISTENER_KEYS = (*ADDRESS_KEYS, "name", "authentication_method")
+_PEM_ONLY, _DEFAULT_CIPHERS = "use cert_file and key_file", "the cipher suites are fixed"
+INERT_TLS = {
+    "p12_file": _PEM_ONLY,
+    "p12_password": _PEM_ONLY,
+    "min_tls_version": "the cluster property tls_min_version applies",
+    "tls_v1_2_cipher_suites": _DEFAULT_CIPHERS,
+    "tls_v1_3_cipher_suites": _DEFAULT_CIPHERS,
+    "enable_renegotiation": "it cannot be set for a listener",
+    "principal_mapping_rules": "the cluster property kafka_mtls_principal_mapping_rules applies",
+}
+"""Redpanda's keys of a TLS entry that are accepted without effect, with the reason."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,18 +71,19 @@ def read_listener(
     section: Section, *, default_port: int, methods: Sequence[str] = AUTHENTICATION_METHODS
 ) -> Listener:
     """Read a listener, whose `authentication_method` must be one of `methods`."""
+    section.reject_unknown(_LISTENER_KEYS)
     method = section.word("authentication_method", None, methods)
-    listener = Listener(
+    return Listener(
         name=section.text("name", "") or "",
         address=read_address(section, default_port=default_port),
         authentication_method=method,
     )
-    section.finish()
-    return listener
 
 
 def read_tls(section: Section) -> TlsConfig:
-    tls = TlsConfig(
+    section.reject_unknown((*(each.name for each in fields(TlsConfig)), *INERT_TLS))
+    section.warn_inert(INERT_TLS)
+    return TlsConfig(
         name=section.text("name", "") or "",
         enabled=section.boolean("enabled", default=False),
         cert_file=section.text("cert_file", None),
@@ -78,8 +92,6 @@ def read_tls(section: Section) -> TlsConfig:
         crl_file=section.text("crl_file", None),
         require_client_auth=section.boolean("require_client_auth", default=False),
     )
-    section.finish()
-    return tls
 
 
 def read_seed(section: Section) -> Address:

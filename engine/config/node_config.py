@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from engine.config.address import (
+    ADDRESS_KEYS,
     AUTHENTICATION_METHODS,
     UNSPECIFIED,
     Address,
@@ -19,7 +20,7 @@ from engine.config.address import (
 from engine.config.errors import ConfigError
 from engine.config.overrides import apply_sets
 from engine.config.proxy_config import INERT as PROXY_INERT
-from engine.config.proxy_config import PROXY_PORT, ProxyConfig, read_client, warn_inert_keys
+from engine.config.proxy_config import PROXY_PORT, ProxyConfig, read_client
 from engine.config.registry_config import AUTHENTICATION_METHODS as REGISTRY_METHODS
 from engine.config.registry_config import REGISTRY_PORT, RegistryConfig, read_replication_factor
 from engine.config.section import Section, Warnings
@@ -80,6 +81,8 @@ class NodeConfig:
     pandaproxy: ProxyConfig | None = None
     """None: this broker has no HTTP Proxy."""
     developer_mode: bool = False
+    production_mode: bool = False
+    """The file states ``developer_mode: false``, as `rpk redpanda mode production` writes it."""
     recovery_mode_enabled: bool = False
     emergency_disable_data_transforms: bool = False
     """Run no data transforms on this broker."""
@@ -265,7 +268,7 @@ def _proxy(values: Mapping[str, Plain], root: Section, warnings: Warnings) -> Pr
     key = "advertised_pandaproxy_api"
     configured = {item.text("name", "") for item in section.sections(key) or ()}
     named = tuple(entry for entry in api if entry.name in configured)
-    warn_inert_keys(section, PROXY_INERT, warnings)
+    section.warn_inert(PROXY_INERT)
     config = ProxyConfig(
         api=api,
         api_tls=_tls(section, "pandaproxy_api_tls", api),
@@ -284,9 +287,8 @@ def _address(section: Section, key: str, default: Address) -> Address:
     inner = section.section(key)
     if inner is None:
         return default
-    address = read_address(inner, default_port=default.port)
-    inner.finish()
-    return address
+    inner.reject_unknown((*ADDRESS_KEYS, "name"))
+    return read_address(inner, default_port=default.port)
 
 
 def _advertised_rpc(
@@ -337,7 +339,8 @@ def node_config(
     """Validate the node file's mapping and convert it to a `NodeConfig`.
 
     Keys of the redpanda section that are in `cluster_names` (the cluster properties) are collected in
-    `legacy_cluster_properties`; other unknown keys produce warnings. Raises `ConfigError`.
+    `legacy_cluster_properties`; other unknown keys produce warnings, or an error in a listener or TLS entry.
+    Raises `ConfigError`.
     """
     warnings = Warnings(file=file)
     root = Section(values, "", warnings)
@@ -384,6 +387,7 @@ def node_config(
         schema_registry=registry,
         pandaproxy=proxy,
         developer_mode=section.boolean("developer_mode", default=False),
+        production_mode=not section.boolean("developer_mode", default=True),
         recovery_mode_enabled=section.boolean("recovery_mode_enabled", default=False),
         emergency_disable_data_transforms=section.boolean("emergency_disable_data_transforms", default=False),
         crash_loop_limit=section.integer(  # null disables the limit

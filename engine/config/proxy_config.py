@@ -68,7 +68,7 @@ def read_client(section: Section | None, warnings: Warnings) -> ProxyClientConfi
     """Read the `pandaproxy_client` section."""
     if section is None:
         return ProxyClientConfig()
-    warn_inert_keys(section, INERT_CLIENT, warnings)
+    section.warn_inert(INERT_CLIENT)
     default = ProxyClientConfig()
 
     def number(name: str, minimum: int, maximum: int) -> int:
@@ -104,10 +104,3 @@ def read_client(section: Section | None, warnings: Warnings) -> ProxyClientConfi
         )
     section.finish()
     return config
-
-
-def warn_inert_keys(section: Section, inert: dict[str, str], warnings: Warnings) -> None:
-    """Add a warning for each key of `inert` that is set."""
-    for key, reason in inert.items():
-        if section.raw(key) is not None:
-            warnings.add(f"{warnings.file}: {section.key(key)} is accepted without effect: {reason}")

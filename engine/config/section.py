@@ -1,7 +1,7 @@
 """Typed access to one mapping of the node file, with errors that name the file, the key and the fix.
 
-Unknown keys are not fatal: `finish` adds a warning to `Warnings` for each key that was never read, and
-suggests the closest known key.
+`finish` adds a warning to `Warnings` for each key that was never read. Where a misspelled key could leave a listener
+open, `reject_unknown` raises instead. Both suggest the closest known key.
 """
 
 from collections.abc import Mapping, Sequence
@@ -39,6 +39,13 @@ def _type_name(value: object) -> str:
         if isinstance(value, kind):
             return name
     return "a mapping"
+
+
+def _suggestion(name: str, known: Sequence[str]) -> str | None:
+    from difflib import get_close_matches  # rarely needed
+
+    near = get_close_matches(name[:256], known, n=1)
+    return f"did you mean {near[0]}?" if near else None
 
 
 class Section:
@@ -152,12 +159,24 @@ class Section:
         """Return the entries that have not been read."""
         return {name: value for name, value in self._values.items() if name not in self._read_keys}
 
+    def reject_unknown(self, known: Sequence[str]) -> None:
+        """Raise `ConfigError` for the first key that is not in `known`."""
+        for name in self._values:
+            if name not in known:
+                fix = _suggestion(name, known) or f"remove it, or use one of {', '.join(known)}"
+                raise self.invalid(name[:256], "is an unknown key", fix)
+
+    def warn_inert(self, inert: Mapping[str, str]) -> None:
+        """Add a warning for each key of `inert` that is set. The values are the reasons."""
+        for name, reason in inert.items():
+            if self.raw(name) is not None:
+                self._remarks.add(
+                    f"{self._remarks.file}: {self.key(name)} is accepted without effect: {reason}"
+                )
+
     def finish(self, known: Sequence[str] = ()) -> None:
         """Add a warning for every key that has not been read."""
         names = sorted(self._read_keys | set(known))
         for name in self.unread():
-            from difflib import get_close_matches  # rarely needed
-
-            near = get_close_matches(name[:256], names, n=1)
-            hint = f"; did you mean {near[0]}?" if near else ""
+            hint = f"; {near}" if (near := _suggestion(name, names)) else ""
             self._remarks.add(f"{self._remarks.file}: unknown key {self.key(name)[:256]} is ignored{hint}")

@@ -103,12 +103,11 @@ def test_errors_name_file_key_problem_and_fix(redpanda, key):
 
 
 def test_unknown_keys_produce_a_warning_with_a_suggestion():
-    config = read(data_directroy="/x", kafka_api={"address": "a", "port": 1, "prot": 2})
+    config = read(data_directroy="/x")
     assert any(
         "redpanda.data_directroy" in line and "did you mean data_directory" in line
         for line in config.warnings
     )
-    assert any("kafka_api[0].prot" in line and "port" in line for line in config.warnings)
 
 
 def test_legacy_cluster_properties_are_collected_and_typed(tmp_path):
