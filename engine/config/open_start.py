@@ -8,7 +8,7 @@ import os
 from collections.abc import Mapping
 from types import MappingProxyType
 
-VARIABLE = "RPK_OPEN_START"
+VARIABLE = "RPK_INTERNAL_OPEN_START"
 DEVELOPMENT_CONTAINER, COMPATIBLE = "development-container", "compatible"
 OPEN_ADMIN_API: Mapping[str, bool] = MappingProxyType(
     {"admin_api_require_auth": False, "admin_api_anonymous_metrics": True}

@@ -10,6 +10,7 @@ import asyncio
 import logging
 import socket
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
@@ -62,6 +63,7 @@ from engine.node.http_listeners import bind_admin, bind_proxy, bind_registry
 from engine.node.kafka_server import group_configs, kafka_listeners, start_kafka
 from engine.node.local_parts import LocalParts
 from engine.node.memory import PRODUCER_STATE_BYTES, MemoryPlan
+from engine.node.mode_defaults import DefaultsReset, mode_defaults, record_defaults
 from engine.node.proxy import serve_proxy
 from engine.node.recovery_mode import RecoveryModePartitions
 from engine.node.registration import BrokerIdentity
@@ -131,8 +133,7 @@ class Shard:
         """Start all components. Raises `OperatingError` or OSError, after which `stop` must still be called."""
         stops = self._stops
         cached = read_cache(self._config.data_directory)
-        defaults = DEV_CONTAINER if self._arguments.mode == "dev-container" else {}
-        bootstrap_values = read_first_properties(self._config, cached, defaults)
+        bootstrap_values = read_first_properties(self._config, cached, mode_defaults(self._arguments.mode))
         first_user = bootstrap_user()
         cluster_config = ClusterConfig()
         cluster_config.replace(bootstrap_values if cached is None else cached, 0)
@@ -352,7 +353,9 @@ class Shard:
         await cluster.start()
         cluster.expelled.add_done_callback(lambda done: self._fail(done.result()))
         is_new = not controller.cluster_config_version and not controller.topics
-        if is_new and (first_start or first_user) and discovered.membership.founders:
+        is_founding = is_new and bool(discovered.membership.founders)
+        await self._apply_mode(local, cluster, is_founding=is_founding)
+        if is_founding and (first_start or first_user):
             begin = partial(create_bootstrap_user, controller, first_user)
             properties = with_first_superuser(first_start, first_user, config.kafka_methods)
             first_properties = BootstrapProperties(controller, properties, begin)
@@ -374,6 +377,21 @@ class Shard:
             None if controller.cluster_uuid is None else (controller.cluster_uuid, own_uuid)
         )
         return cluster
+
+    async def _apply_mode(self, local: LocalParts, cluster: Cluster, *, is_founding: bool) -> None:
+        """Record the properties that the start mode chooses or, in production mode, reset the recorded ones."""
+        config, defaults = local.config, mode_defaults(self._arguments.mode)
+        if is_founding:
+            record_defaults(local.disk, config, defaults)
+        elif self._arguments.mode == "dev-container":
+            with suppress(
+                OSError
+            ):  # an earlier release kept no record; a full disk must not prevent the start
+                record_defaults(local.disk, config, DEV_CONTAINER)
+        elif config.production_mode:
+            reset = DefaultsReset(cluster.controller, local.disk, config.data_directory, kept=defaults)
+            self._stops.push("reset of the mode's properties", reset.close)
+            await reset.wait()
 
     def _start_client(self, local: LocalParts, cluster: Cluster) -> Client:
         directory = ControllerDirectory(cluster.controller)

@@ -42,6 +42,9 @@ def command(
     transparent_hugepages, coredump and cpu_latency are unchanged). development: disables all tuners and
     enables developer_mode and overprovisioned. recovery: sets recovery_mode_enabled only.
 
+    The next start in production mode resets the cluster properties that start --mode dev-container or
+    RPK_COMPAT=rpk chose, such as write caching and an open Admin API, unless you have changed them since.
+
     --smp auto saves one shard per physical core that is not reserved for interrupts, limited by the CPU quota,
     by 512 MiB of memory per shard, and to 128. A host that already has rpk.smp or data keeps its count.
 
@@ -95,9 +98,9 @@ def apply(file: NodeFile, mode: str) -> list[dict[str, object]]:
     """
     changes: list[dict[str, object]] = []
 
-    def put(key: str, value: bool) -> None:
+    def put(key: str, value: bool, *, is_explicit: bool = False) -> None:
         old = file.get(key)
-        if bool(old) == value and (old is not None or not value):
+        if bool(old) == value and (old is not None or not is_explicit):
             return
         if value or key.startswith("redpanda."):
             file.set(key, value)
@@ -109,7 +112,8 @@ def apply(file: NodeFile, mode: str) -> list[dict[str, object]]:
         put("redpanda.recovery_mode_enabled", True)
         return changes
     production = mode == "production"
-    put("redpanda.developer_mode", not production)
+    # An explicit false makes the broker reset the cluster properties that development mode chose.
+    put("redpanda.developer_mode", not production, is_explicit=True)
     put("redpanda.recovery_mode_enabled", False)
     put("rpk.overprovisioned", not production)
     for tuner in TUNERS.values():
