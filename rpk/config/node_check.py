@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from engine.config.errors import ConfigError as EngineError
+    from engine.config.node_config import NodeConfig
     from rpk.config.node_file import NodeFile
 
 DATA_DIRECTORY = "/var/lib/redpanda/data"
@@ -53,7 +54,7 @@ def first_problem(values: Mapping[str, Any], path: str) -> EngineError | None:
     from engine.config import errors
 
     try:
-        _warnings(values, path)
+        _parse(values, path)
     except errors.ConfigError as error:
         return error
     return None
@@ -61,10 +62,15 @@ def first_problem(values: Mapping[str, Any], path: str) -> EngineError | None:
 
 def check(file: NodeFile) -> tuple[str, ...]:
     """Validate the file and return the broker's warnings, such as unknown keys. Raises ConfigError if it is invalid."""
+    return load(file).warnings
+
+
+def load(file: NodeFile) -> NodeConfig:
+    """Return the settings that the broker reads from the file. Raises ConfigError if it is invalid."""
     from engine.config import errors
 
     try:
-        return _warnings(_values(file), file.path)
+        return _parse(_values(file), file.path)
     except errors.ConfigError as error:
         raise _as_config_error(error) from error
 
@@ -91,7 +97,7 @@ def check_edit(file: NodeFile, keys: list[str]) -> tuple[str, ...]:
     if "redpanda" not in values:  # such as an export of cluster properties, which Helm jobs edit this way
         return ()
     try:
-        return _warnings(values, file.path)
+        return _parse(values, file.path).warnings
     except errors.ConfigError as problem:
         return (f"the broker cannot start with this file yet: {problem}",)
 
@@ -115,7 +121,7 @@ def _values(file: NodeFile) -> dict[str, Any]:
     return values
 
 
-def _warnings(values: Mapping[str, Any], path: str) -> tuple[str, ...]:
+def _parse(values: Mapping[str, Any], path: str) -> NodeConfig:
     from engine.config.cluster_config import PROPERTY_NAMES
     from engine.config.node_config import node_config
 
@@ -127,7 +133,7 @@ def _warnings(values: Mapping[str, Any], path: str) -> tuple[str, ...]:
         advertised = node.get("advertised_kafka_api")
         if added := default_advertised(node.get("kafka_api"), advertised):
             node["advertised_kafka_api"] = [*entries(advertised), *added]
-    return node_config({**values, "redpanda": node}, file=path, cluster_names=PROPERTY_NAMES).warnings
+    return node_config({**values, "redpanda": node}, file=path, cluster_names=PROPERTY_NAMES)
 
 
 def _as_config_error(error: EngineError) -> ConfigError:

@@ -15,6 +15,8 @@ from dataclasses import replace
 from ipaddress import ip_network
 from itertools import islice
 
+from engine.config.open_start import DEVELOPMENT_CONTAINER
+from engine.config.open_start import VARIABLE as OPEN_START_VARIABLE
 from rpk.container import node_file
 from rpk.container.brokers import FAILED, LOG_VARIABLE, RUNNING, STOP_S, STOPPED, State, exit_reason
 from rpk.container.cluster import BASE_NAME, Cluster, Node
@@ -123,6 +125,7 @@ class OciRuntime:
         if self._writes_as_root():  # this user could not delete the files
             arguments += ["--user", f"{os.getuid()}:{os.getgid()}"]
         arguments += ["--env", f"{LOG_VARIABLE}={cluster.log_path(node)}"]
+        arguments += ["--env", f"{OPEN_START_VARIABLE}={DEVELOPMENT_CONTAINER}"]
         arguments += ["--entrypoint", "sh", self.image, "-c", _BROKER_COMMAND, path, cluster.log_path(node)]
         self._call(*arguments)
 

@@ -11,23 +11,24 @@ from typing import Annotated
 
 from typer import Option
 
-from rpk.config.node_check import DATA_DIRECTORY, check
+from rpk.config.node_check import DATA_DIRECTORY, LOOPBACK_ADDRESS, check, mappings
 from rpk.config.node_file import NodeFile
 from rpk.config.run import current
 from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.output import DONE_FIELDS
 from rpk.redpanda.listeners import parse, parse_seeds
+from rpk.redpanda.open_choice import require_login_or_choice, serves_other_hosts
 from rpk.redpanda.ports import ADMIN_PORT, KAFKA_PORT, RPC_PORT
 from rpk.system import paths
 
 EXAMPLES = (
     (
-        "rpk redpanda config bootstrap --self 10.0.0.1 --ips 10.0.0.1,10.0.0.2,10.0.0.3",
-        "one of the three brokers of a new cluster",
+        "rpk redpanda config bootstrap --self 10.0.0.1 --ips 10.0.0.1,10.0.0.2,10.0.0.3 --open",
+        "one of the three brokers of a new cluster on a private network",
     ),
     (
         "rpk redpanda config bootstrap --config ./redpanda.yaml",
-        "a single broker at this host's private address",
+        "a single broker at this host's private address, with enable_sasl: true in ./.bootstrap.yaml",
     ),
 )
 OUTPUT = {**DONE_FIELDS, "address": "string", "seeds": "list of strings"}
@@ -68,6 +69,9 @@ def command(
         str | None,
         Option("--advertised-rpc", metavar="HOST:PORT", help="Address advertised to other brokers."),
     ] = None,
+    is_open: Annotated[
+        bool, Option("--open", help="Accept that the broker requires no login; for private networks.")
+    ] = False,
     node_id: Annotated[int, Option("--id", hidden=True)] = -1,
 ) -> None:
     """Generate the initial redpanda.yaml of a host.
@@ -75,6 +79,10 @@ def command(
     Binds the listeners to the host's address, sets seed_servers to --ips and disables
     empty_seed_starts_cluster, so that the cluster forms once all seeds are up. Without --self, the host must
     have exactly one private address.
+
+    An address other than loopback needs a broker that requires a login: write enable_sasl: true to
+    .bootstrap.yaml next to the file, or set RPK_JOIN_TOKEN on a host that joins a secured cluster. Otherwise
+    pass --open. A file whose Kafka listener is already on the network needs neither.
 
     Without --ips, the file keeps its seeds, with this host's new address in place of its old one.
 
@@ -87,6 +95,9 @@ def command(
     file = NodeFile.load(run.options.config or paths.redpanda_yaml(run.environment))
     host_address = self_ or private_address()
     listen = bind_address(check_address(host_address), _resolve(host_address))
+    if host_address == "localhost":
+        listen = LOOPBACK_ADDRESS
+    is_chosen = is_open or serves_other_hosts(file)
     seeds = parse_seeds(ips or (), RPC_PORT, "--ips")
     if ips is not None and not seeds:
         raise UsageError(
@@ -105,7 +116,7 @@ def command(
         if key not in WRITTEN_KEYS:
             file.set(key, value)
     file.set("redpanda.rpc_server", {"address": listen, "port": RPC_PORT})
-    file.set("redpanda.kafka_api", [{"address": listen, "port": KAFKA_PORT}])
+    file.set("redpanda.kafka_api", [{"address": listen, "port": KAFKA_PORT, **_kept_login(file)}])
     file.set("redpanda.admin", [{"address": listen, "port": ADMIN_PORT}])
     file.set("redpanda.advertised_kafka_api", [kafka])
     file.set(
@@ -115,6 +126,8 @@ def command(
     if ips:
         file.set("redpanda.empty_seed_starts_cluster", value=False)
     check(file)
+    if not is_chosen:
+        require_login_or_choice(run, file, host_address)
     edited = [key for key, old in before.items() if old != file.get(key) and not is_packaged_default(old)]
     if edited:
         question = f"{file.path} has custom settings for {', '.join(edited)}: replace them?"
@@ -124,6 +137,12 @@ def command(
         file.save()
     addresses = [f"{seed['address']}:{seed['port']}" for seed in seeds]
     run.out.done(f"Wrote {file.path} for {host_address}.", silent=True, address=host_address, seeds=addresses)
+
+
+def _kept_login(file: NodeFile) -> dict[str, object]:
+    """Return the first Kafka listener's login requirement, so that a new address does not open the broker."""
+    methods = (each.get("authentication_method") for each in mappings(file.get("redpanda.kafka_api")))
+    return next(({"authentication_method": each} for each in methods if each not in (None, "none")), {})
 
 
 def _kept_seeds(file: NodeFile, own: dict[str, object]) -> list[dict[str, object]]:

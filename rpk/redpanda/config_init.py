@@ -7,7 +7,7 @@ from rpk.out.output import DONE_FIELDS
 
 EXAMPLES = (
     ("rpk redpanda config init", "no effect; kept for compatibility"),
-    ("rpk redpanda config bootstrap --self 10.0.0.1", "use this command instead"),
+    ("rpk redpanda config bootstrap --self 10.0.0.1 --open", "use this command instead"),
 )
 OUTPUT = DONE_FIELDS
 

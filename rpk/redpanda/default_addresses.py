@@ -55,21 +55,23 @@ def set_key(file: NodeFile, key: str, value: object, *, is_container: bool) -> N
     file.set(key, value)
 
 
-def listen_everywhere(run: Run, file: NodeFile, *, has_own_listeners: bool) -> None:
-    """Make each API that has no configured listener listen on all interfaces.
+def add_listeners(run: Run, file: NodeFile, *, has_own_listeners: bool) -> None:
+    """Give each API that has no listener one: on all interfaces in a container, and on loopback on a host.
 
     has_own_listeners: the file had Kafka listeners before the flags were applied. Such a file disables the
     Schema Registry and the HTTP Proxy by omitting their sections.
     """
+    is_container = in_container(run.environment)
+    address = WILDCARD_ADDRESSES[0] if is_container else LOOPBACK_ADDRESS
     for key in (KAFKA, ADMIN):
         if not file.get(key):
-            file.set(key, [{"address": WILDCARD_ADDRESSES[0], "port": PORTS[key]}])
+            file.set(key, [{"address": address, "port": PORTS[key]}])
     advertised = file.get("redpanda.advertised_rpc_api.address")
-    if not file.get(RPC) and advertised not in (None, LOOPBACK_ADDRESS, "localhost"):
+    if is_container and not file.get(RPC) and advertised not in (None, LOOPBACK_ADDRESS, "localhost"):
         file.set(RPC, {"address": WILDCARD_ADDRESSES[0], "port": RPC_PORT})
     kafka = [each for each in entries(file.get(KAFKA)) if isinstance(each, dict)]
     # On a host, a broker with an unusual Kafka port is one of several, which would compete for the usual ports.
-    is_alone = in_container(run.environment) or any(each.get("port") == KAFKA_PORT for each in kafka)
+    is_alone = is_container or any(each.get("port") == KAFKA_PORT for each in kafka)
     # A default listener must not be an anonymous way around Kafka listeners that all authenticate.
     is_closed = all(each.get("authentication_method") not in (None, "none") for each in kafka)
     login = {"authentication_method": "http_basic"} if is_closed and not has_own_listeners else {}
@@ -81,7 +83,7 @@ def listen_everywhere(run: Run, file: NodeFile, *, has_own_listeners: bool) -> N
         if file.get(key) or not (has_section or (is_alone and not has_own_listeners)):
             continue
         if has_section or _is_free(file, PORTS[key]):
-            file.set(key, [{"address": WILDCARD_ADDRESSES[0], "port": PORTS[key], **login}])
+            file.set(key, [{"address": address, "port": PORTS[key], **login}])
         else:
             run.out.warning(
                 f"the {title} is disabled because port {PORTS[key]} is in use; choose another with {flag}"

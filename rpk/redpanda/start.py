@@ -14,6 +14,7 @@ from typing import Annotated
 
 from typer import Context, Option
 
+from engine.config.open_start import VARIABLE as OPEN_START_VARIABLE
 from rpk.config.node_check import DATA_DIRECTORY, check
 from rpk.config.node_file import NodeFile, parse_value
 from rpk.config.redact import redact_arguments, redact_changes, secret_values
@@ -24,6 +25,7 @@ from rpk.out.errors import OperationFailed, UsageError
 from rpk.out.tables import Text
 from rpk.redpanda import default_addresses, engine_flags, engines, preparation, start_check
 from rpk.redpanda.listeners import parse, parse_list, parse_seeds
+from rpk.redpanda.open_choice import open_start_reason
 from rpk.redpanda.ports import KAFKA_PORT, PROXY_PORT, REGISTRY_PORT, RPC_PORT
 from rpk.system import paths
 
@@ -145,10 +147,13 @@ def command(
     saved to that file, preserving comments; the file is written only if it changes. The broker then replaces
     this process, and on SIGTERM it drains and exits 0. Engine flags are passed through to the broker.
 
-    In a container, and with --mode dev-container, the Kafka API, Admin API, Schema Registry and HTTP Proxy
-    listen on all interfaces by default, so that published ports work. Only one shard runs, regardless of
-    --smp, because the ports of other shards would not be published; set --shard-port-stride to start them
-    anyway.
+    In a container, the Kafka API, Admin API, Schema Registry and HTTP Proxy listen on all interfaces by
+    default, so that published ports work. On a host, --mode dev-container starts them on loopback. In both
+    cases only one shard runs, regardless of --smp, because the ports of other shards would not be published;
+    set --shard-port-stride to start them anyway.
+
+    In development mode in a container, and with RPK_COMPAT=rpk, a new cluster's Admin API needs no login even
+    if Kafka clients do. rpk redpanda mode production ends that.
 
     --smp N runs N shards (default 1), each a broker pinned to a CPU. Shard k listens on each configured port
     plus 10 * k (--shard-port-stride changes the 10), stores its data in shards/k of the data directory, and
@@ -172,7 +177,8 @@ def command(
     if file.get("redpanda.data_directory") is None:
         file.set("redpanda.data_directory", DATA_DIRECTORY)
     has_own_listeners = bool(file.get("redpanda.kafka_api"))
-    is_container = mode == "dev-container" or default_addresses.in_container(run.environment)
+    is_container = default_addresses.in_container(run.environment)
+    has_container_defaults = is_container or mode == "dev-container"
     lists = {
         "redpanda.kafka_api": (kafka_addr, "KAFKA_ADDRESS", KAFKA_PORT, "--kafka-addr"),
         "pandaproxy.pandaproxy_api": (pandaproxy_addr, "PANDAPROXY_ADDRESS", PROXY_PORT, "--pandaproxy-addr"),
@@ -197,13 +203,13 @@ def command(
     for text in set_ or ():
         apply(file, text, is_container=is_container)
     name = engines.select_engine(file, engine)
-    if is_container:
-        default_addresses.listen_everywhere(run, file, has_own_listeners=has_own_listeners)
+    if has_container_defaults:
+        default_addresses.add_listeners(run, file, has_own_listeners=has_own_listeners)
     default_addresses.advertise(run, file)
     warn_ignored_flags(run, advertise_schema_registry_addr)
     check(file)
     smp_word = str(smp) if smp else None
-    if name == engines.BUNDLED and is_container:
+    if name == engines.BUNDLED and has_container_defaults:
         smp_word = container_shard_count(run, file, smp_word, context.args)
     if dry_run:
         tuned = preparation.TunedSettings()
@@ -245,7 +251,8 @@ def command(
     if dry_run:
         show(run, file, line)
     else:
-        exec_broker(run, line, secret_changes=[each for each in unsaved if _has_secret(each)])
+        secrets = [each for each in unsaved if _has_secret(each)]
+        exec_broker(run, line, secret_changes=secrets, open_reason=open_start_reason(run, file, mode))
 
 
 def set_listeners(
@@ -458,9 +465,17 @@ def show(run: Run, file: NodeFile, line: list[str]) -> None:
     run.out.document(data, Text(*shown, sentence))
 
 
-def exec_broker(run: Run, line: list[str], *, secret_changes: Sequence[Mapping[str, object]] = ()) -> None:
+def exec_broker(
+    run: Run,
+    line: list[str],
+    *,
+    secret_changes: Sequence[Mapping[str, object]] = (),
+    open_reason: str | None = None,
+) -> None:
     """Replace this process by the broker. Every user can read its command line, so secrets go in its environment."""
     environment = dict(run.environment)
+    if open_reason:
+        environment[OPEN_START_VARIABLE] = open_reason
     if secret_changes:
         from engine.config.overrides import SECRET_SETS_VARIABLE
 

@@ -27,7 +27,7 @@ def run(lan, program):
 @pytest.fixture(scope="module")
 def service(run):
     """Install and start the service, and return a function that reads its status."""
-    run(f"rpk redpanda config bootstrap --self 10.78.0.1 --config {CONFIG}")
+    run(f"rpk redpanda config bootstrap --self 10.78.0.1 --open --config {CONFIG}")
     run(f"rpk redpanda mode production --config {CONFIG}")
     run("rpk redpanda service install --now")
 

@@ -81,7 +81,7 @@ def test_dry_run_leaves_host_files_unchanged(invoke, home):
     config.write_text("redpanda:\n  data_directory: /d\n  log_segment_size: 3\n")
     before = config.read_bytes()
     for argv in (
-        ["redpanda", "config", "bootstrap", "--self", "10.0.0.1"],
+        ["redpanda", "config", "bootstrap", "--self", "10.0.0.1", "--open"],
         ["cluster", "config", "lint", "-X", "admin.hosts=localhost:1"],
         ["redpanda", "stop"],
         ["container", "start", "--any-port"],

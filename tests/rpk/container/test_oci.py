@@ -61,6 +61,7 @@ def test_container_is_started_paused_stopped_and_removed(docker, cluster):
     assert "--publish 127.0.0.1:19092:19092 --publish 127.0.0.1:19644:19644" in calls
     assert "network create --subnet 172.24.1.0/24 rpk-container" in calls
     assert "--name rpk-node-0 --network rpk-container --ip 172.24.1.2" in calls
+    assert "--env RPK_INTERNAL_OPEN_START=development-container" in calls
     assert f"--user {os.getuid()}:{os.getgid()}" in calls, "the files are this user's"
     assert broker_runtime.pause(cluster, cluster.nodes[0])
     assert broker_runtime.state(cluster, cluster.nodes[0]).paused

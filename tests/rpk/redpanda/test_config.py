@@ -122,7 +122,7 @@ def test_set_to_current_value_does_not_rewrite_the_file(rpk, config):
 
 def test_bootstrap_writes_a_file_that_set_and_print_understand(invoke, home):
     path = home / "new.yaml"
-    words = ("--self", "10.0.0.1", "--ips", "10.0.0.1,10.0.0.2", "--config", path)
+    words = ("--self", "10.0.0.1", "--ips", "10.0.0.1,10.0.0.2", "--open", "--config", path)
     done = invoke("redpanda", "config", "bootstrap", *words, "--format", "json")
     assert (done.status, done.stderr) == (0, "")
     assert json.loads(done.stdout)["seeds"] == ["10.0.0.1:33145", "10.0.0.2:33145"]
@@ -138,7 +138,7 @@ def test_bootstrap_writes_a_file_that_set_and_print_understand(invoke, home):
 
 def test_bootstrap_with_a_new_address_keeps_the_seeds(invoke, home):
     words = ("redpanda", "config", "bootstrap", "--config", home / "new.yaml", "--yes", "--format", "json")
-    assert invoke(*words, "--self", "10.0.0.1", "--ips", "10.0.0.1,10.0.0.2:4000").status == 0
+    assert invoke(*words, "--self", "10.0.0.1", "--ips", "10.0.0.1,10.0.0.2:4000", "--open").status == 0
     moved = invoke(*words, "--self", "10.0.0.7")
     assert json.loads(moved.stdout)["seeds"] == ["10.0.0.7:33145", "10.0.0.2:4000"]
 
@@ -169,7 +169,7 @@ def test_a_negative_number_is_a_value(rpk):
 def test_bootstrap_with_hostname_binds_all_interfaces_and_advertises_it(invoke, home):
     path = home / "new.yaml"
     words = ("--self", "broker-1.example", "--ips", "broker-1.example,broker-2.example", "--config", path)
-    assert invoke("redpanda", "config", "bootstrap", *words).status == 0
+    assert invoke("redpanda", "config", "bootstrap", *words, "--open").status == 0
     section = yaml.safe_load(path.read_text())["redpanda"]
     assert section["rpc_server"] == {"address": "0.0.0.0", "port": 33145}
     assert section["advertised_rpc_api"] == {"address": "broker-1.example", "port": 33145}

@@ -117,6 +117,7 @@ class Host:
             "--self",
             self.address,
             *seeds,
+            "--open",
             *more,
             "--config",
             str(self.config),

@@ -1,0 +1,74 @@
+"""Decides whether the user chose to serve other hosts without a login."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from ipaddress import ip_address
+
+from engine.config.open_start import COMPATIBLE, DEVELOPMENT_CONTAINER
+from rpk.config.node_check import load, mappings
+from rpk.config.node_file import NodeFile
+from rpk.config.run import Run
+from rpk.config.yaml_file import read_mapping
+from rpk.out.errors import ConfigError, UsageError
+from rpk.redpanda.default_addresses import KAFKA, in_container
+
+
+def open_start_reason(run: Run, file: NodeFile, mode: str | None = None) -> str | None:
+    """Return the value of `open_start.VARIABLE` for a start with this ``--mode``, or None for a closed start."""
+    is_development = mode == "dev-container" or file.flag("redpanda.developer_mode")
+    if is_development and in_container(run.environment):
+        return DEVELOPMENT_CONTAINER
+    return COMPATIBLE if run.out.compatible else None
+
+
+def is_loopback(host: str) -> bool:
+    """Return whether only this host can reach the address, without resolving names."""
+    with suppress(ValueError):
+        return ip_address(host).is_loopback
+    return host == "localhost"
+
+
+def serves_other_hosts(file: NodeFile) -> bool:
+    """Return whether the file has a Kafka listener on an address other than loopback."""
+    addresses = (each.get("address") for each in mappings(file.get(KAFKA)))
+    return any(address and not is_loopback(str(address)) for address in addresses)
+
+
+def require_login_or_choice(run: Run, file: NodeFile, address: str) -> None:
+    """Raise UsageError if the file would open a broker to other hosts, and nothing states that choice."""
+    from rpk.redpanda.service_unit import JOIN_TOKEN_VARIABLE  # `start` loads this module, and not the tuners
+
+    if (
+        not serves_other_hosts(file)
+        or run.environment.get(JOIN_TOKEN_VARIABLE)
+        or open_start_reason(run, file)
+        or _requires_login(file)
+    ):
+        return
+    first_properties = os.path.join(os.path.dirname(os.path.abspath(file.path)), ".bootstrap.yaml")
+    raise UsageError(
+        f"anyone who can reach {address} could read and change all data, because the broker requires no login",
+        hint="use rpk cluster bootstrap, which sets up TLS and authentication; or write 'enable_sasl: true' to "
+        f"{first_properties} before the first start; or, to join a secured cluster, set {JOIN_TOKEN_VARIABLE}; "
+        "or run rpk security enable if the broker already runs. To accept an open broker, add --open",
+    )
+
+
+def _requires_login(file: NodeFile) -> bool:
+    """Return whether the Kafka and Admin APIs require a login: with the stored properties, or at a first start."""
+    from engine.config import errors
+    from engine.config.first_start import first_start_properties
+    from engine.security.login_policy import LoginPolicy
+
+    node = load(file)
+    cache = str(node.data_directory / "config_cache.yaml")
+    try:
+        properties = read_mapping(cache) if os.access(cache, os.R_OK) else first_start_properties(node)
+    except errors.ConfigError as error:
+        raise ConfigError(str(error)) from error
+    policy = LoginPolicy(properties or {}, node.kafka_methods)
+    return policy.admin and all(
+        method == "mtls_identity" or policy.kafka_listener(method) for method in node.kafka_methods
+    )
