@@ -21,6 +21,8 @@ SUPERUSERS, AUTHORIZATION = "superusers", "kafka_enable_authorization"
 AUTHENTICATION_SWITCHES = ("admin_api_require_auth", "enable_sasl")
 """The cluster properties that require authentication for the Admin API and the Kafka API."""
 CLUSTER_NAME = "kafka-cluster"
+RESTRICTED_ROLE = "rpk-without-access"
+"""While ACLs are disabled, a role without ACLs marks the users that they kept out, so that `enable` grants them nothing."""
 _EVERYTHING = (("topic", "all"), ("group", "all"), ("transactional_id", "all"))
 _CLUSTER_OPERATIONS = ("describe", "describe_configs", "idempotent_write")
 """The cluster operations that ordinary producers and consumers need."""
@@ -192,7 +194,7 @@ class RequireAuthentication(Step):
 
 
 class EnforceAcls(Step):
-    """Enforce ACLs. Users without any ACL had full access until now, so they are granted all topics and groups."""
+    """Enforce ACLs. Users that ACLs never applied to had full access until now, so they are granted all topics and groups."""
 
     name = "acls"
 
@@ -209,9 +211,13 @@ class EnforceAcls(Step):
         users = set(access.cluster().security.users()) - set(superusers(config))
         with access.kafka() as client:
             with_acls = {acl.principal for acl in client.acls.describe([EVERY_ACL])}
-        without = [
-            user for user in sorted(users - _in_roles(access, with_acls)) if f"User:{user}" not in with_acls
-        ]
+        # Superusers beside an explicit false, before this rollout set it: someone turned enforcement off.
+        earlier = access.journal.before(GrantSuperuser.name) or {}
+        was_turned_off = earlier.get(AUTHORIZATION) is False and bool(superusers(earlier))
+        limited = (
+            users if was_turned_off else _in_roles(access, {*with_acls, f"RedpandaRole:{RESTRICTED_ROLE}"})
+        )
+        without = [user for user in sorted(users - limited) if f"User:{user}" not in with_acls]
         bound = sorted(users - set(without))
         return {"users": without, "bound": bound, **current_properties(access, AUTHORIZATION)}
 
@@ -229,8 +235,11 @@ class EnforceAcls(Step):
                 f"these users are now limited to their existing ACLs: {', '.join(before['bound'])}; check their access with rpk security acl explain"
             )
         set_properties(access, {AUTHORIZATION: True})
+        if RESTRICTED_ROLE in access.cluster().security.roles():
+            access.cluster().security.delete_role(RESTRICTED_ROLE)
 
     def undo(self, access: RolloutClients, before: PreviousState) -> None:
+        _mark_restricted_users(access, before["users"])
         set_properties(access, {AUTHORIZATION: before[AUTHORIZATION]})
         acls = list(_acls_for(before["users"]))
         if acls:
@@ -270,6 +279,25 @@ def save_login(access: RolloutClients) -> None:
 def _sasl(access: RolloutClients) -> dict[str, str]:
     data = access.journal.data
     return {"user": data["user"], "password": data["password"], "mechanism": data["mechanism"]}
+
+
+def _mark_restricted_users(access: RolloutClients, granted: Iterable[str]) -> None:
+    """Put the users that the enforced ACLs restrict into `RESTRICTED_ROLE`, if they will have no ACL of their own."""
+    client = access.cluster()
+    config = client.config.values()
+    users = set(client.security.users()) - set(superusers(config))
+    if not users or not acls_enforced(config):
+        return
+    with access.kafka() as kafka:
+        acls = set(kafka.acls.describe([EVERY_ACL]))
+    unrestricted = {user for user in granted if acls.issuperset(_acls_for([user]))}
+    with_acls = {acl.principal for acl in acls.difference(_acls_for(granted))}
+    if names := sorted(user for user in users - unrestricted if f"User:{user}" not in with_acls):
+        if RESTRICTED_ROLE not in client.security.roles():
+            client.security.create_role(RESTRICTED_ROLE)
+        client.security.assign_role(
+            RESTRICTED_ROLE, [{"name": name, "principal_type": "User"} for name in names]
+        )
 
 
 def _in_roles(access: RolloutClients, principals: set[str | None]) -> set[str]:

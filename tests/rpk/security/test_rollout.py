@@ -155,6 +155,27 @@ def test_enable_grants_wildcard_acls_only_to_users_without_acls(broker, invoke):
 
 
 @pytest.mark.integration
+def test_enabling_again_grants_nothing_to_a_user_that_acls_kept_out(broker, invoke):
+    try:
+        for user in ("app", "narrowed"):
+            assert invoke("security", "user", "create", user).status == 0
+        assert invoke("security", "enable").status == 0
+        assert invoke("security", "user", "create", "intern").status == 0
+        narrowing = ("--allow-principal", "narrowed", "--topic", "*", "--no-confirm")
+        assert invoke("security", "acl", "delete", *narrowing).status == 0
+        assert invoke("security", "disable", "--force").status == 0
+        assert invoke("security", "enable").status == 0
+        acls = as_json(invoke, "security", "acl", "list")["matches"]
+        assert {acl["principal"] for acl in acls} == {"User:app"}
+        assert "rpk-without-access" not in invoke("security", "role", "list").stdout
+    finally:
+        for user in ("narrowed", "intern"):
+            invoke("security", "user", "delete", user)
+        invoke("security", "disable", "--force")
+        invoke("security", "user", "delete", "app")
+
+
+@pytest.mark.integration
 def test_certificates_and_password_are_renewed(broker, invoke, home, monkeypatch):
     refused = invoke("security", "rotate", "password")
     assert refused.status == 5
