@@ -212,7 +212,7 @@ def test_the_policy_delete_deletes_a_topic_and_a_subject(plane, broker, rpk):
 
 def test_a_user_loses_only_the_acls_that_its_resource_set(plane, rpk):
     rpk("security", "acl", "create", "--allow-principal", "shop", "--operation", "read", "--topic", "by-hand")
-    spec = {"passwordSecret": {"name": "shop"}, "deletionPolicy": "Delete"}
+    spec = {"passwordSecret": {"name": "shop"}}
     assert "cannot read the Secret shop" in create(plane, "User", "shop", **spec)["message"]
     plane.call("POST", "secrets", {"metadata": {"name": "shop"}, "stringData": {"password": "shop-secret"}})
     assert (
@@ -269,7 +269,7 @@ def test_an_internal_topic_is_neither_changed_nor_deleted(plane, broker, rpk):
 
 
 def test_a_password_is_generated_once_and_a_retained_user_is_reported(plane, rpk):
-    assert "keeps its access" in create(plane, "User", "billing")["message"]
+    assert "keeps its access" in create(plane, "User", "billing", deletionPolicy="Retain")["message"]
     named = plane.call("GET", "users/billing")["status"]["passwordSecret"]
     assert named == {"name": "kafka-user-billing", "key": "password"}
     secret = plane.call("GET", "secrets/kafka-user-billing")
@@ -277,7 +277,7 @@ def test_a_password_is_generated_once_and_a_retained_user_is_reported(plane, rpk
     wait_until(lambda: "the user billing keeps its password and ACLs" in log(plane), "the warning")
     assert "billing" in rpk("security", "user", "list")
 
-    assert create(plane, "User", "billing")["status"] == "True"
+    assert create(plane, "User", "billing", deletionPolicy="Retain")["status"] == "True"
     assert plane.call("GET", "secrets/kafka-user-billing") == secret
     assert base64.b64decode(secret["data"]["password"]).decode() not in log(plane)
     plane.call("DELETE", "secrets/kafka-user-billing")
@@ -309,6 +309,7 @@ def test_users_are_revoked_while_the_registry_hangs(plane, secured):
                 "User",
                 "audit",
                 cluster="secured",
+                deletionPolicy="Retain",
                 acls=[{"topics": ["ledger"], "operations": ["all"]}],
             )
             assert (condition["status"], condition["message"]) == ("True", "")

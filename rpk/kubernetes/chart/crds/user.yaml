@@ -33,8 +33,8 @@ spec:
                 deletionPolicy:
                   type: string
                   enum: [Retain, Delete]
-                  default: Retain
-                  description: Whether deleting the resource deletes the user. The chart value operator.revokeDeletedUsers overrides Retain.
+                  default: Delete
+                  description: Whether deleting the resource deletes the user and its ACLs. The chart value operator.revokeDeletedUsers overrides Retain.
                 mechanism: {type: string, enum: [SCRAM-SHA-256, SCRAM-SHA-512]}
                 passwordSecret:
                   description: Without it, the operator generates a Secret and names it in status.passwordSecret.
