@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from engine.config.list_edits import ListEdit
+from engine.security.login_policy import ADMIN_API_REQUIRE_AUTH, ANONYMOUS_METRICS
 from rpk.client.kafka.acls import EVERY_ACL, Acl
 from rpk.config import rpk_yaml
 from rpk.config.resolve import unknown_profile
@@ -18,7 +19,7 @@ from rpk.security.rollout.step import PreviousState, Step, current_properties, s
 from rpk.security.state import acls_enforced, superusers
 
 SUPERUSERS, AUTHORIZATION = "superusers", "kafka_enable_authorization"
-AUTHENTICATION_SWITCHES = ("admin_api_require_auth", "enable_sasl")
+AUTHENTICATION_SWITCHES = (ADMIN_API_REQUIRE_AUTH, "enable_sasl")
 """The cluster properties that require authentication for the Admin API and the Kafka API."""
 CLUSTER_NAME = "kafka-cluster"
 RESTRICTED_ROLE = "rpk-without-access"
@@ -175,11 +176,15 @@ class RequireAuthentication(Step):
         return "restore the previous authentication settings"
 
     def before(self, access: RolloutClients) -> PreviousState:
-        return current_properties(access, *AUTHENTICATION_SWITCHES)
+        before = current_properties(access, *AUTHENTICATION_SWITCHES, ANONYMOUS_METRICS)
+        # Only a development container's default needs reverting; other brokers may not know the property.
+        is_default = before[ANONYMOUS_METRICS] and before[ADMIN_API_REQUIRE_AUTH] is False
+        return {name: value for name, value in before.items() if name != ANONYMOUS_METRICS or is_default}
 
     def do(self, access: RolloutClients, before: PreviousState) -> None:
         """Require authentication, and revert if the credentials then fail on any broker."""
-        set_properties(access, dict.fromkeys(AUTHENTICATION_SWITCHES, True))
+        metrics = {ANONYMOUS_METRICS: None} if ANONYMOUS_METRICS in before else {}
+        set_properties(access, {**dict.fromkeys(AUTHENTICATION_SWITCHES, True), **metrics})
         try:
             access.on_all(lambda node: access.verify_login(node, login_required=True))
         except RpkError:

@@ -176,6 +176,21 @@ def test_enabling_again_grants_nothing_to_a_user_that_acls_kept_out(broker, invo
 
 
 @pytest.mark.integration
+def test_enable_closes_the_metrics_of_a_development_container(broker, invoke):
+    def is_open():
+        return invoke("cluster", "config", "get", "admin_api_anonymous_metrics").stdout.strip() == "true"
+
+    opened = ("admin_api_require_auth=false", "admin_api_anonymous_metrics=true")
+    assert invoke("cluster", "config", "set", *opened).status == 0
+    assert (invoke("security", "enable").status, is_open()) == (0, False)
+    assert (invoke("security", "disable").status, is_open()) == (0, True)
+    assert (
+        invoke("cluster", "config", "set", "admin_api_require_auth=", "admin_api_anonymous_metrics=").status
+        == 0
+    )
+
+
+@pytest.mark.integration
 def test_certificates_and_password_are_renewed(broker, invoke, home, monkeypatch):
     refused = invoke("security", "rotate", "password")
     assert refused.status == 5
