@@ -32,7 +32,9 @@ def wait_in_sync(run: Run, limit_s: float = IN_SYNC_S) -> None:
     for _ in Polling(limit_s, POLL_S, run.is_out_of_time):
         try:
             with admin.connect(run) as client:
-                addresses = {name: each.address for name, each in _hosts(client).items() if each.address}
+                addresses = {
+                    name: each.address for name, each in host_members(client).items() if each.address
+                }
                 delay = sync_delay(client, addresses)
         except RpkError as error:
             delay = error.message
@@ -44,7 +46,7 @@ def wait_in_sync(run: Run, limit_s: float = IN_SYNC_S) -> None:
 def warn_about_risks(run: Run) -> None:
     """Warn about the partitions that a rolling restart interrupts, and about hosts that cannot report them."""
     with admin.connect(run) as client:
-        hosts = _hosts(client)
+        hosts = host_members(client)
         risks, errors = call_members(
             hosts.values(), lambda each: client.brokers.restart_risks(PARTITIONS_MAX, each.address)
         )
@@ -66,7 +68,7 @@ def _topics(partitions: set[str]) -> str:
     return listed(sorted({name.split("/")[1] for name in partitions}), TOPICS_NAMED_MAX)
 
 
-def _hosts(client: admin.AdminClient) -> dict[str, Member]:
+def host_members(client: admin.AdminClient) -> dict[str, Member]:
     """Map each host's RPC address to one of its shards, preferring one whose Admin API responds."""
     names = {each["node_id"]: each["internal_rpc_address"] for each in client.brokers.all()}
     found = sorted(members(client, probe_down_brokers=False), key=lambda each: bool(each.address))

@@ -15,7 +15,7 @@ import engine
 from rpk.client import admin
 from rpk.config.run import Run, current
 from rpk.config.shared_flags import SshConfig
-from rpk.deploy import outdated_build, privileges, release, servers, start_check
+from rpk.deploy import new_defaults, outdated_build, privileges, release, servers, start_check
 from rpk.deploy.host_setup import STEP_S
 from rpk.deploy.reconnection import restart_broker, run_script
 from rpk.deploy.release import PACKAGED_PROGRAM, Release
@@ -45,6 +45,7 @@ OUTPUT = {
     "changed": "boolean",
     "stages": "list of {stage, seconds}",
     "plan": "list of {host, runs, does}; with --dry-run only",
+    "new_defaults": "list of {name, change, step}; with --dry-run only",
 }
 NEW_SUFFIX, PREVIOUS_SUFFIX = ".next", ".former"
 """Suffixes of the new and the previous program while a host is upgraded."""
@@ -72,7 +73,8 @@ def command(
     cluster afterwards. Clients keep working, except on topics with too few replicas; the command warns about those and
     continues, so check with --dry-run first.
 
-    No broker is stopped unless all could start the new release with their redpanda.yaml and certificates.
+    No broker is stopped unless all could start the new release with their redpanda.yaml and certificates, and you could
+    still use the Admin API afterwards. The plan names each new default that changes something for this cluster.
 
     If a broker fails to restart, it is rolled back and the command stops. To roll back the whole cluster, pass the
     previous release in --to; see docs/upgrading.md for the limits. If interrupted, run the command again to resume.
@@ -93,10 +95,11 @@ def command(
                 check_server(server, target, is_explicit=to is not None)
             remaining = [server for server in inspected if not is_upgraded(server, target)]
             if dry_run:
+                changes = changed_defaults(run, remaining, target)
                 if remaining:
                     warn_about_risks(run)
                     start_check.warn(run, remaining)  # the new release is not on the hosts yet
-                show_plan(run, inspected, target)
+                show_plan(run, inspected, target, changes)
                 return
             if remaining:
                 roll(run, stages, remaining, target)
@@ -128,9 +131,19 @@ def _numbers(version: str) -> list[int]:
     return [int(number) for number in re.split(r"[^\d.]", version)[0].split(".") if number]
 
 
+def changed_defaults(run: Run, remaining: Sequence[Server], target: Release) -> list[new_defaults.NewDefault]:
+    """Return the release's new defaults that affect the cluster. Raises OperationFailed if one would lock the caller out."""
+    if not remaining or _numbers(target.version) < _numbers(new_defaults.FIRST_VERSION):
+        return []
+    return new_defaults.check(run, remaining)
+
+
 def roll(run: Run, stages: Stages, remaining: Sequence[Server], target: Release) -> None:
     """Copy the release where it is missing, check that it can start, then restart the brokers one at a time."""
+    changes = changed_defaults(run, remaining, target)
     expected = prepare(run)
+    for each in changes:
+        run.out.notice(f"new default: {each}")
     if lacking := [server for server in remaining if not server.has(target)]:
         stages.do(
             "copy rpk",
@@ -250,7 +263,9 @@ def cluster_version(run: Run) -> int | None:
         return None
 
 
-def show_plan(run: Run, inspected: Sequence[Server], target: Release) -> None:
+def show_plan(
+    run: Run, inspected: Sequence[Server], target: Release, changes: Sequence[new_defaults.NewDefault]
+) -> None:
     """Print the plan of a dry run."""
     rows: list[dict[str, object]] = [
         {
@@ -260,4 +275,8 @@ def show_plan(run: Run, inspected: Sequence[Server], target: Release) -> None:
         }
         for server in inspected
     ]
-    run.out.document({"ok": True, "plan": rows}, plan_table(rows))
+    run.out.document(
+        {"ok": True, "plan": rows, "new_defaults": [each._asdict() for each in changes]},
+        plan_table(rows),
+        *([Text(*map(str, changes), title="NEW DEFAULTS")] if changes else []),
+    )

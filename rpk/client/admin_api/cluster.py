@@ -91,7 +91,7 @@ class Cluster(Area):
         return self._get("cluster/uuid")
 
     def health(self) -> Json:
-        """Return the health overview. Requires no authentication."""
+        """Return the health overview."""
         return self._get("cluster/health_overview")
 
     def version(self) -> int:
@@ -133,9 +133,9 @@ class Config(Area):
         """Return an object that holds one property."""
         return self._get("cluster_config", key=name)
 
-    def schema(self) -> dict[str, dict[str, Json]]:
+    def schema(self, address: str | None = None) -> dict[str, dict[str, Json]]:
         """Return the description of each property."""
-        return dict(self._get("cluster_config/schema")["properties"])
+        return dict(self._get("cluster_config/schema", address=address)["properties"])
 
     def status(self) -> list[ConfigStatus]:
         """List the configuration status of each broker."""
