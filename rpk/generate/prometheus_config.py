@@ -7,6 +7,7 @@ from typing import Annotated
 
 from typer import Option
 
+from rpk.config.address_sources import ADMIN
 from rpk.config.endpoints import parse_endpoint
 from rpk.config.lists import comma_separated
 from rpk.config.run import Run, current
@@ -28,11 +29,14 @@ OUTPUT = {
     "metrics_path": "string",
     "scheme": "string, only with TLS",
     "tls_config": "object, only with TLS",
+    "basic_auth": "{username, password_file}, only if metrics need a login",
     "static_configs": "list of {targets, labels}",
 }
 ADMIN_SECONDS_MAX = 5.0
 PORT_STRIDE = 10
 KINDS = ("public", "internal")
+SCRAPE_USER = "prometheus"
+PASSWORD_FILE = "/etc/prometheus/redpanda-password"
 
 
 def command(
@@ -69,6 +73,9 @@ def command(
     Brokers are discovered from the cluster and scraped on port 9644, or at the profile's Admin API addresses if it
     lists one per broker. A host with several shards is one target, which covers all of them. Certificate files are
     read by Prometheus, on its host.
+
+    If metrics need a login, the job uses the user prometheus and a password file, and the command shows how to create
+    them. With --node-addrs or --seed-addr, it assumes that they do if rpk itself has credentials.
     """
     run = current()
     if bool(tls_cert) != bool(tls_key):
@@ -85,11 +92,13 @@ def command(
             "key_file": profile_tls.key_file,
         }
     over_tls = tls_enabled or profile_tls is not None or any(files.values())
+    needs_login = _has_credentials(run.settings) if given or seed_addr else _needs_login(run)
     jobs = []
     for kind in KINDS if internal_metrics else KINDS[:1]:
         # Each job gets its own copies, because YAML would write shared objects as aliases.
         static_config: dict[str, object] = {"targets": list(targets)}
         tls = {"scheme": "https", "tls_config": {name: path for name, path in files.items() if path}}
+        login = {"username": SCRAPE_USER, "password_file": PASSWORD_FILE}
         if named[kind]:
             static_config["labels"] = named[kind]
         jobs.append(
@@ -97,6 +106,7 @@ def command(
                 "job_name": job_name if kind == "public" else f"{job_name}-internal",
                 "metrics_path": "/public_metrics" if kind == "public" else "/metrics",
                 **(tls if over_tls else {}),
+                **({"basic_auth": login} if needs_login else {}),
                 "static_configs": [static_config],
             }
         )
@@ -104,6 +114,33 @@ def command(
         run.out.emit(jobs)
     else:
         run.out.raw(yaml_text(jobs))
+    if needs_login:
+        run.out.notice(
+            f"metrics need a login: write a new password to {PASSWORD_FILE} on Prometheus' host, then run"
+            f" rpk security user create {SCRAPE_USER} --password-file FILE and"
+            f" rpk security acl create --allow-principal {SCRAPE_USER} --operation describe --cluster"
+        )
+
+
+def _has_credentials(settings: Settings) -> bool:
+    return bool(settings.text("user") or settings.text("sasl.mechanism"))
+
+
+def _needs_login(run: Run) -> bool:
+    """Return whether the Admin API refuses a scraper without credentials; if unknown, whether rpk has any."""
+    from rpk.client import admin
+
+    settings = run.settings
+    blank = dict.fromkeys(("user", "pass", "sasl.mechanism"), Value(text="", source="default"))
+    try:
+        run.check_addresses(run, ADMIN)
+        anonymous = Settings({**settings.values, **blank})
+        with admin.connect_to(run, settings.admin_addresses, ADMIN_SECONDS_MAX, settings=anonymous) as client:
+            client.config.schema()  # as open as the metrics, and cheaper
+    except RpkError as error:
+        run.debug(f"request without credentials: {error.message}")
+        return error.code == 401 or _has_credentials(settings)
+    return False
 
 
 def _labels(texts: Iterable[str]) -> dict[str, dict[str, str]]:

@@ -85,7 +85,7 @@ external:
     enabled: false
 
 metrics:
-  # Needs the Prometheus Operator.
+  # Needs the Prometheus Operator. Scrapes as the User RELEASE-metrics, which may only describe the cluster.
   podMonitor: false
   # Labels by which Prometheus selects the PodMonitor.
   labels: {}

@@ -19,6 +19,7 @@ from cryptography import x509
 
 from engine.config.cluster_config import CLUSTER_PROPERTIES
 from rpk.config.config_values import property_value
+from rpk.kubernetes import passwords
 from tests.support.data.archives import extract
 from tests.support.kubernetes import control_plane
 from tests.support.kubernetes.control_plane import CHART, NAMESPACE, program
@@ -186,6 +187,14 @@ def test_a_release_of_the_first_chart_upgrades_with_its_values(plane, tmp_path, 
     assert "hunter22" not in plane.request("GET", f"configmaps/{release}").text
     install(plane, release, {"commonLabels": {"team": "a"}, "commonAnnotations": {"owner": "b"}}, flag)
     assert plane.call("GET", f"statefulsets/{release}")["metadata"]["labels"]["team"] == "a"
+
+
+def test_the_pod_monitor_logs_in_as_a_user_that_may_only_describe_the_cluster(render):
+    objects = render({"metrics": {"podMonitor": True}})
+    assert objects["User/kafka-metrics"]["spec"]["acls"] == [{"cluster": True, "operations": ["describe"]}]
+    (endpoint,) = objects["PodMonitor/kafka"]["spec"]["podMetricsEndpoints"]
+    secret = passwords.generated_name("kafka", "kafka-metrics")
+    assert endpoint["basicAuth"] == {key: {"name": secret, "key": key} for key in ("username", "password")}
 
 
 def test_objects_have_the_namespace_and_common_metadata_and_the_certificate_all_names(render):
