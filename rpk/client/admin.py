@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from weakref import WeakKeyDictionary
 
 from rpk.client import unknown_outcome
-from rpk.client.admin_errors import BROKER_FENCED, no_response_error, status_error
+from rpk.client.admin_errors import BROKER_FENCED, is_withheld, no_response_error, status_error
 from rpk.client.deadline import Deadline
 from rpk.client.fan_out import alternating_hosts, fan_out
 from rpk.client.http.client import GATEWAY_UNAVAILABLE, HttpApi, gateway_error, start_deadline
@@ -393,7 +393,7 @@ class AdminClient:
             user = self._user if "Authorization" in response.request.headers else ""
             name = self._api.name_of(address, response.request.target)
             error = status_error(f"{method} {path.partition('?')[0]}", name, response, user)
-            if error.name == "HTTP_403" and user:
+            if error.name == "HTTP_403" and user and not is_withheld(error):
                 self._add_superuser_hint(error, address, user)
             raise add_proxy_to_error(error, response.proxy)
         return response.body

@@ -16,6 +16,10 @@ from rpk.out.fix import Fix, setting_fix
 
 DESCRIBE_REQUIRED = "DESCRIBE_REQUIRED"
 """The reason of a 403 for a user who may not describe the cluster."""
+NO_CREDENTIALS = "NO_CREDENTIALS"
+"""The reason of a 401 for a request that had no credentials."""
+NO_ADMINISTRATOR = "NO_ADMINISTRATOR"
+"""The reason of a 401 from a cluster in which nobody could log in to make changes."""
 BROKER_FENCED = "BROKER_FENCED"
 """The reason, and the error name, of a request that a broker with outdated metadata did not execute."""
 
@@ -119,8 +123,18 @@ def _connect_error(address: str, dial_timeout_s: float, error: Exception) -> Rpk
 def status_error(action: str, address: str, response: Response, user: str) -> RpkError:
     """Return the error for a response with a status of 300 or more. `user` is the user who sent the request."""
     error = _status_error(action, address, response, user)
-    error.reason = reason_of(response)
+    is_anonymous = response.status == 401 and "Authorization" not in response.request.headers
+    error.reason = reason_of(response) or (NO_CREDENTIALS if is_anonymous else "")
     return error
+
+
+def is_withheld(error: RpkError | None) -> bool:
+    """Return whether the Admin API works, but does not show the cluster's state to this caller.
+
+    That is normal for an application's user, and for a Kerberos or mTLS client, which has no password. Commands
+    that only add detail from the Admin API continue without it. Wrong credentials do not count.
+    """
+    return error is not None and error.reason in (DESCRIBE_REQUIRED, NO_CREDENTIALS, NO_ADMINISTRATOR)
 
 
 def token_hint(response: Response) -> str | None:
@@ -215,12 +229,14 @@ def _access_error(action: str, address: str, response: Response, user: str) -> R
     hint: str | Fix
     if rejected_token := token_hint(response):
         text, cause, hint = f"{address} rejected the token", f"{action}: {cause}", rejected_token
-    elif reason == "NO_ADMINISTRATOR":
+    elif reason == NO_ADMINISTRATOR:
         text = f"the Admin API at {address} requires authentication, and the cluster has no administrator yet"
         hint = "run rpk security user create NAME on a broker's host"
     elif status == 401:
         return _authentication_error(action, address, message, user)
     elif reason == DESCRIBE_REQUIRED:
+        text = f"{f'User:{user}' if user else 'this user'} may not describe the cluster"
+        cause = f"{address} refused {action}: {cause}"
         grant = f"--allow-principal {shlex.quote(user or 'NAME')} --operation describe --cluster"
         hint = f"an administrator can run rpk security acl create {grant}"
     else:

@@ -60,8 +60,9 @@ def cluster_ids(run: Run, settings: Settings, api: Api) -> set[str]:
 
 
 def admin_field(run: Run, settings: Settings, request: Callable[[AdminClient], object], field: str) -> object:
-    """Return one field of an Admin API response, or None if this release lacks the route or property."""
+    """Return one field of an Admin API response, or None if this release lacks it or the user may not read it."""
     from rpk.client.admin import connect_to
+    from rpk.client.admin_errors import DESCRIBE_REQUIRED
     from rpk.client.http.client import start_deadline
 
     try:
@@ -69,7 +70,9 @@ def admin_field(run: Run, settings: Settings, request: Callable[[AdminClient], o
             run, settings.admin_addresses, start_deadline(*_timeouts(run)), settings=settings
         ) as client:
             return nested_field(request(client), field)
-    except (NotFound, OperationFailed) as error:
+    except RpkError as error:
+        if not isinstance(error, NotFound | OperationFailed) and error.reason != DESCRIBE_REQUIRED:
+            raise
         run.debug(error.message)
         return None
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
+from rpk.client.admin_errors import is_withheld
 from rpk.client.hosts import Hosts
 from rpk.cluster.health.causes import FAILED_SEED, UNRESPONSIVE
 from rpk.cluster.health.finding import FATAL, WARNING, Finding, finding_of
@@ -52,7 +53,7 @@ class BrokerChecks:
         self._failures = [
             _Failure(address, error, is_seed, self._node_at(address))
             for address, error, is_seed in failures
-            if error is not None
+            if error is not None and not is_withheld(error)
         ]
         self._down = sorted({*self._overview.get("nodes_down", ()), *self._halted()})
 

@@ -7,7 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.admin import AdminClient
-from rpk.client.hosts import Hosts
+from rpk.client.admin_errors import DESCRIBE_REQUIRED
+from rpk.client.hosts import NO_HOSTS, Hosts
 from rpk.client.http.client import start_deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.members import Member, members
@@ -15,8 +16,14 @@ from rpk.client.same_cluster import OtherCluster
 from rpk.client.stopped_cluster import taken_address
 from rpk.client.traffic import fetch_traffic
 from rpk.cluster.health.causes import fold, warnings_of
-from rpk.cluster.health.cluster_checks import NAMED_MAX, PartitionNamer, cluster_findings, name_partitions
-from rpk.cluster.health.conditions import query_conditions
+from rpk.cluster.health.cluster_checks import (
+    NAMED_MAX,
+    PartitionNamer,
+    cluster_findings,
+    condition_findings,
+    name_partitions,
+)
+from rpk.cluster.health.conditions import own_conditions, query_conditions
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, WARNING, Finding, finding_of, merge_shards, ranked
 from rpk.cluster.health.problems import join_names
 from rpk.cluster.health.requests import add_details
@@ -105,16 +112,26 @@ def diagnose(
         return [Finding("settings", FATAL, *taken)]
     probes = probe(clients, topics)
     uses_admin = not settings.is_default("admin.hosts")
-    other = _other_cluster(clients) if probes.views else None
+    # Every user may read the conditions of its own topics and groups.
+    limited = next(
+        (host for host, error in probes.withheld.items() if error.reason == DESCRIBE_REQUIRED), None
+    )
+    other = _other_cluster(clients) if probes.views or limited else None
     overview = None if other else probes.overview()
     if overview and shards:
         overview["hosts"] = []
     brokers = BrokerChecks(probes, overview, local, uses_admin=uses_admin)
     admin_host = most_reliable_view(probes.views).address if overview else None
+    conditions_host = None if other else admin_host or limited
     with ThreadPoolExecutor(2) as pool:
         advice = pool.submit(_advice, clients, probes) if overview and with_advice else None
-        pending = pool.submit(_kafka_findings, clients, probes, topics, admin_host, brokers.unavailable)
-        from_admin = _admin_findings(clients, probes, overview, namer) if overview else []
+        pending = pool.submit(
+            _kafka_findings, clients, probes, topics, admin_host, conditions_host, brokers.unavailable
+        )
+        if overview:
+            from_admin = _admin_findings(clients, probes, overview, namer)
+        else:
+            from_admin = _own_conditions(clients, conditions_host) if conditions_host else []
         from_kafka = pending.result()
     if any(
         each.area == "tls" for each in from_admin
@@ -142,7 +159,12 @@ def _other_cluster(clients: Clients) -> OtherCluster | None:
 
 
 def _kafka_findings(
-    clients: Clients, probes: Probes, topics: Sequence[str], admin_host: str | None, down: Collection[int]
+    clients: Clients,
+    probes: Probes,
+    topics: Sequence[str],
+    admin_host: str | None,
+    conditions_host: str | None,
+    down: Collection[int],
 ) -> list[Finding]:
     """Run the client-side checks and those of `topics`."""
     completeness = {
@@ -159,7 +181,7 @@ def _kafka_findings(
     # Use the broker with the most complete metadata: an isolated one knows no leaders.
     seed = max(completeness, key=lambda each: completeness[each])
     with clients.kafka(seed) as client:
-        findings = list(client_side.findings(clients, client, admin_host, down))
+        findings = list(client_side.findings(clients, client, admin_host, conditions_host, down))
     with clients.kafka(seed) as client:
         findings += topic_findings(client, topics)
     advertised = {each._replace(shard_check=None) for each in findings}
@@ -196,6 +218,19 @@ def _admin_findings(clients: Clients, probes: Probes, overview: Json, namer: Par
     ]
 
 
+def _own_conditions(clients: Clients, host: str) -> list[Finding]:
+    """Report the conditions of the topics and groups that this user may describe."""
+    try:
+        with clients.admin(host) as client:
+            active, gaps = own_conditions(client)
+    except RpkError as error:
+        return [Finding("conditions", NOT_CHECKED, "the brokers' conditions", error.message)]
+    return [
+        *condition_findings(active, NO_HOSTS),
+        *(Finding("conditions", NOT_CHECKED, each["check"], each["reason"]) for each in gaps),
+    ]
+
+
 def _advice(clients: Clients, probes: Probes) -> list[Finding]:
     """Name wasteful clients on the brokers that show their traffic to this user."""
     brokers = [Member(view.node_id, view.address) for view in probes.views if view.node_id is not None]
@@ -228,6 +263,10 @@ def _skipped_admin_checks(
         if error := probes.admins[most_reliable_view(probes.views).address].error:
             check = "disks, clocks, object storage and transforms"
             yield Finding("admin api", NOT_CHECKED, check, error.message, error.fix)
+    elif error := next(iter(probes.withheld.values()), None):
+        is_user = error.reason == DESCRIBE_REQUIRED
+        check = "cluster health, disks, clocks, object storage and transforms" if is_user else _ADMIN_CHECKS
+        yield Finding("admin api", NOT_CHECKED, check, error.message, error.fix)
     elif uses_admin:
         yield Finding("admin api", NOT_CHECKED, _ADMIN_CHECKS, "no request to the Admin API succeeded")
     else:

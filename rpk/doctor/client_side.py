@@ -32,11 +32,16 @@ FAILOVER_S = 2.0
 
 
 def findings(
-    clients: Clients, client: KafkaClient, admin_host: str | None, down: Collection[int]
+    clients: Clients,
+    client: KafkaClient,
+    admin_host: str | None,
+    conditions_host: str | None,
+    down: Collection[int],
 ) -> list[Finding]:
     """Run all client-side checks. Findings about expiring certificates have the area "tls".
 
-    admin_host: a responding Admin API of the same cluster, if any. down: the brokers to skip.
+    admin_host: a responding Admin API of the same cluster, if any. conditions_host: one that shows this user at
+    least its own conditions. down: the brokers to skip.
     """
     timeout_s = REQUEST_TIMEOUT_S if clients.timeout_s is None else clients.timeout_s
     with ExitStack() as stack:
@@ -81,7 +86,7 @@ def findings(
                 ("operations", "unfinished operations", lambda: _operations(clients, survey, admin_host)),
             ]
         # Last, because it may take long enough for the metadata to become stale.
-        checks.append(("groups", "consumer groups", lambda: _groups(clients, survey, admin_host)))
+        checks.append(("groups", "consumer groups", lambda: _groups(clients, survey, conditions_host)))
         for area, subject, check in checks:
             try:
                 results.extend(check())

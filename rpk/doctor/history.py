@@ -8,7 +8,8 @@ from shlex import quote
 from typing import TYPE_CHECKING
 
 from rpk.client import admin
-from rpk.client.hosts import Hosts
+from rpk.client.admin_errors import is_withheld
+from rpk.client.hosts import NO_HOSTS, Hosts
 from rpk.client.records import probe
 from rpk.doctor.survey import not_checked
 from rpk.out.errors import NotFound, RpkError
@@ -35,7 +36,7 @@ def read_history(run: Run, seconds: float) -> tuple[list[Json], list[Finding]]:
     try:
         with admin.connect(run) as client:
             response = client.cluster.condition_history()
-            hosts = Hosts.from_brokers(client.brokers.all())
+            hosts = _hosts(client)
     except NotFound:
         return [], [not_checked("cluster", _CHECK, "these brokers keep no history; read their logs")]
     except RpkError as error:
@@ -48,6 +49,16 @@ def read_history(run: Run, seconds: float) -> tuple[list[Json], list[Finding]]:
     first_ms = (time.time() - seconds) * 1000
     recent = [each for each in merge(response["conditions"], hosts) if each["until_ms"] >= first_ms]
     return recent, [not_checked("cluster", _CHECK, gap) for gap in gaps]
+
+
+def _hosts(client: admin.AdminClient) -> Hosts:
+    """Return the hosts' shards; none for a user who may read only the history of its own topics and groups."""
+    try:
+        return Hosts.from_brokers(client.brokers.all())
+    except RpkError as error:
+        if not is_withheld(error):
+            raise
+        return NO_HOSTS
 
 
 def merge(rows: Iterable[Json], hosts: Hosts) -> list[Json]:

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
+from rpk.client.admin_errors import is_withheld
 from rpk.client.fan_out import THREADS_MAX
 from rpk.cluster.health.finding import WARNING, Finding
 from rpk.cluster.health.views import BrokerView, combine, most_reliable_view
@@ -83,6 +84,13 @@ class Probes(NamedTuple):
         return [
             host for host, error in errors.items() if error is not None and error.name in RESPONSE_TIMEOUTS
         ]
+
+    @property
+    def withheld(self) -> dict[str, RpkError]:
+        """The errors of the Admin API addresses that do not show the cluster's state to this user."""
+        return {
+            host: each.error for host, each in self.admins.items() if each.error and is_withheld(each.error)
+        }
 
     def overview(self) -> Json:
         """Return the combined health overview, or None if no Admin API responded."""
@@ -161,7 +169,7 @@ def _probe_admin(clients: Clients, host: str) -> AdminProbe:
     node_id = None if result.node_config is None else int(result.node_config["node_id"])
     with clients.admin(host) as client:
         try:
-            result.view = BrokerView(host, client.cluster.health(), node_id)  # needs no credentials
+            result.view = BrokerView(host, client.cluster.health(), node_id)
             result.brokers = client.brokers.all()
             result.clock_offset_s = client.clock_offset_s(host)
         except RpkError as error:

@@ -11,7 +11,7 @@ from rpk.client.kafka.leaders import first_unavailable
 from rpk.client.kafka.model import EARLIEST, LATEST
 from rpk.client.storage_problems import concerns, describe_problem, storage_problems
 from rpk.config.run import Run, current
-from rpk.out.errors import OperationFailed, RpkError
+from rpk.out.errors import AuthError, OperationFailed, RpkError
 from rpk.out.sizes import human_size
 from rpk.out.tables import Column, Pairs, Table
 
@@ -48,6 +48,8 @@ SYNC = (
     ("LAST-MANIFEST-UPLOAD", "ms_since_last_manifest_upload"),
     ("METADATA-UPDATE-PENDING", "metadata_update_pending"),
 )
+_UNKNOWN = {"cloud_storage_mode": "unknown", "cloud_log_size_bytes": None, "cloud_log_segment_count": None}
+"""Replaces the tiered storage values of a partition whose sizes neither API shows to the user."""
 
 
 def command(
@@ -71,13 +73,20 @@ def command(
     run = current()
     with connect(run) as client:
         (described,) = client.named_topics([topic])
-        rows, problems = tiered(run, described)
+        withheld = None
+        try:
+            rows, problems = tiered(run, described)
+        except AuthError as refusal:
+            rows, problems, withheld = [], [], refusal
         leaderless = ", ".join(str(each.index) for each in described.partitions if each.leader < 0)
         unavailable = f"partition {leaderless} has no leader" if leaderless else None
         if not rows:
             client.renew(run.timeout_s())  # the Admin API may have used up the time
             rows, failure = local(client, described)
             unavailable = failure.message if failure else None
+    if withheld is not None:
+        run.out.notice(f"tiered storage was not checked: {withheld.message}; {withheld.fix}")
+        rows = [row if row["local_log_size_bytes"] is not None else {**row, **_UNKNOWN} for row in rows]
     if not (print_all or print_summary or print_size or print_sync or print_offset):
         print_summary = print_size = True
     mode = str(rows[0]["cloud_storage_mode"]) if rows else "disabled"
@@ -125,9 +134,10 @@ def sizes(row: dict[str, object]) -> dict[str, object]:
 
 def tiered(run: Run, topic: Topic) -> tuple[list[dict[str, object]], list[Json]]:
     """Return each partition's tiered storage status and the topic's problems, from the Admin API; empty if
-    unavailable. The values of a partition without a leader are None.
+    unavailable. The values of a partition without a leader are None. Raises AuthError if the user may not read them.
     """
     from rpk.client import admin
+    from rpk.client.admin_errors import is_withheld
     from rpk.client.members import members
 
     try:
@@ -145,6 +155,8 @@ def tiered(run: Run, topic: Topic) -> tuple[list[dict[str, object]], list[Json]]
                 if each.leader >= 0
             }
         except RpkError as error:
+            if is_withheld(error):
+                raise
             run.debug(f"no tiered storage status: {error.message}")
             return [], []
         if not statuses:

@@ -124,7 +124,7 @@ def known_findings(
         *_network(overview),
         *_disks(overview, brokers),
         *_replicas(overview),
-        *_conditions(overview["conditions"], Hosts.from_overview(overview)),
+        *condition_findings(overview["conditions"], Hosts.from_overview(overview)),
         *_partitions(overview, namer),
         *_others(overview),
     ]
@@ -292,7 +292,7 @@ def _damage_fix(replicas: Sequence[Entry]) -> str:
     return "brokers repair damaged replicas from an intact one; their logs list the offsets"
 
 
-def _conditions(conditions: Sequence[Json], hosts: Hosts) -> Iterator[Finding]:
+def condition_findings(conditions: Sequence[Json], hosts: Hosts) -> Iterator[Finding]:
     """Report the brokers' conditions. Beyond `SUBJECTS_MAX` of a kind, the subjects are only counted."""
     by_kind: dict[str, list[Json]] = {}
     for each in one_per_host(conditions, hosts):

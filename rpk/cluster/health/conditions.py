@@ -67,6 +67,13 @@ def query_conditions(
     )
 
 
+def own_conditions(client: AdminClient) -> Conditions:
+    """Collect the conditions that a user without `describe` on the cluster may see. Raises RpkError."""
+    response = client.cluster.conditions()
+    gaps = _not_checked(sorted(response["unchecked_nodes"]), response["hidden_count"], NO_HOSTS)
+    return Conditions(merge(response["conditions"]), gaps)
+
+
 def _not_checked(nodes: Sequence[int], hidden: int, hosts: Hosts) -> list[Json]:
     items = []
     if nodes:

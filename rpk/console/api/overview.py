@@ -13,6 +13,7 @@ from typing import NotRequired, TypedDict
 from prometheus_client.parser import text_string_to_metric_families
 
 from rpk.client import admin, registry
+from rpk.client.admin_errors import is_withheld
 from rpk.client.fan_out import THREADS_MAX
 from rpk.client.hosts import Hosts
 from rpk.client.kafka import client as kafka
@@ -144,8 +145,10 @@ def features(call: Call, _params: Params) -> Features:
     def absence(api: Api, probe: Callable[[Run], object]) -> str | None:
         try:
             probe(call.run)
-        except AuthError:
-            pass  # the API exists; its screens show the authorization error
+        except AuthError as error:
+            # Otherwise the API exists, and its screens show the authorization error.
+            if is_withheld(error):
+                return f"{error.message}; {error.fix}"
         except RpkError as error:
             # One frozen broker uses up the probe's time, while the others still serve the API.
             if error.name not in _TIMEOUT_ERRORS or call.run.settings.is_default(api.key):

@@ -38,7 +38,9 @@ def test_overview_shows_only_features_that_the_cluster_supports(screen, site, re
     expect(screens).to_have_count(6 if is_bundled else 4)
     if is_bundled:
         screen.expect_text("No partitions are moving")
-        screen.expect_text(re.compile("Healthy|Warning"))  # the machine's disk may be nearly full
+        screen.expect_text(
+            re.compile("Healthy|Partly checked|Warning")
+        )  # the machine's disk may be nearly full
         screen.audit()
         screen.click("Dark theme")
         screen.audit()

@@ -59,7 +59,16 @@ def test_users_get_their_own_acls_and_console_stops_with_its_cluster(tmp_path):
                     log_in(alice, *wrong)
             log_in(alice, "alice", password)
             assert [each["name"] for each in alice.query("topics")["topics"]] == ["mine"]
-            assert "alice" in {each["user"] for each in alice.query("clients")["clients"]}
+            assert alice.query("clients")["clients"] is None
+            features = alice.query("features")
+            assert (features["admin"], "may not describe the cluster" in features["absent"][0]) == (
+                False,
+                True,
+            )
+            assert alice.query("traffic", metrics=False)["partitions"] == 1
+            report = alice.query("findings")
+            assert [each for each in report["findings"] if each["severity"] == "fatal"] == []
+            assert any("cluster health" in each["check"] for each in report["not_checked"])
             assert alice.search(topic="mine")["records"][0]["value"]["text"] == "hello"
             with pytest.raises(Refused, match="TOPIC_AUTHORIZATION_FAILED"):
                 list(alice.events("records.export", topic="other", format="jsonl", places=[[0, "0"]]))

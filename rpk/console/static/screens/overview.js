@@ -96,8 +96,9 @@ function health({ findings, not_checked }, isImpaired) {
   if (findings.length) return html`<${Findings} findings=${findings} />`;
   if (isImpaired)
     return html`<p><${Badge} tone="warn">Degraded<//> A broker or replica is unavailable or catching up.</p>`;
-  const verdict = not_checked.length ? "could not check everything" : "found no problems";
-  return html`<p><${Badge} tone="good">Healthy<//> <code>rpk doctor</code> ${verdict}.</p>`;
+  if (not_checked.length)
+    return html`<p><${Badge}>Partly checked<//> The checks of <code>rpk doctor</code> that could run passed.</p>`;
+  return html`<p><${Badge} tone="good">Healthy<//> <code>rpk doctor</code> found no problems.</p>`;
 }
 
 /** @type {Column<Queries["brokers"]["brokers"][number]>[]} */
