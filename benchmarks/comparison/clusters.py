@@ -74,6 +74,8 @@ def bundled(
 ) -> Iterator[Cluster]:
     """Run a cluster of bundled brokers, with developer mode off."""
     stride = min(SHARD_PORT_STRIDE, 4 * SHARD_PORT_STRIDE // shards)
+    # The SASL listener exists only to measure its cost: the other listeners stay open, and there are no ACLs.
+    properties = {**properties, "admin_api_require_auth": False}
     with _directory() as directory, ExitStack() as stack:
         cluster = ClusterProcesses(
             directory, brokers, cluster=properties, environment={"RP_BOOTSTRAP_USER": f"{USER}:{PASSWORD}"}

@@ -19,6 +19,7 @@ BUCKET = "file:///proc/self/cwd/proc/bucket"
 The broker's workers start in `/`, so a `sitecustomize` module moves them to that directory. The second `proc` is a link
 to it: a worker that stayed in `/` fails, instead of creating `/bucket`.
 """
+PASSWORD = "a-long-password"
 OBJECT_STORAGE = {"cloud_storage_enabled": True, "cloud_storage_bucket": BUCKET}
 
 
@@ -27,6 +28,8 @@ class StoredBroker(BrokerProcess):
 
     def __init__(self, directory: Path, cluster=None, *, checkout: Path = ROOT, sasl: bool = True) -> None:
         environment = {"PYTHONPATH": f"{checkout.resolve()}{os.pathsep}{directory / 'site'}"}
+        if sasl:  # applies only to a new cluster; an upgraded one requires a login
+            cluster = {"admin_api_require_auth": False, **(cluster or {})}
         super().__init__(directory, cluster=cluster, environment=environment, registry={})
         self.checkout = checkout
         self.bucket = directory / "bucket"
@@ -37,6 +40,7 @@ class StoredBroker(BrokerProcess):
         self.sasl_port = free_port()
         if sasl:
             self.add_listener("sasl", self.sasl_port, "sasl")
+            self.open_registry()
 
     def client_config(self, **more):
         """Return a librdkafka config; `_` in a keyword stands for a dot."""
@@ -114,5 +118,9 @@ def results(futures):
 
 def _http_json(method, url, **options):
     response = requests.request(method, url, timeout=WAIT_SECONDS_MAX, **options)
+    if response.status_code == 401:  # the SASL listener closes the Admin API too
+        response = requests.request(
+            method, url, timeout=WAIT_SECONDS_MAX, auth=("alice", PASSWORD), **options
+        )
     assert response.ok, (method, url, response.status_code, response.text)
     return response.json() if response.content else None

@@ -7,10 +7,9 @@ from datetime import datetime
 from confluent_kafka import ConsumerGroupTopicPartitions, Producer
 from confluent_kafka import admin as kafka
 
-from tests.compatibility.stored_broker import BUCKET, results
+from tests.compatibility.stored_broker import BUCKET, PASSWORD, results
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
-PASSWORD = "a-long-password"
 LIST_GROUPS, DESCRIBE_CLIENT_QUOTAS, LIST_TRANSACTIONS = 16, 48, 66
 STREAMS_GROUP_DESCRIBE, DESCRIBE_SHARE_GROUP_OFFSETS = 89, 90
 

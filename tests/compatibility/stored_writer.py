@@ -9,8 +9,8 @@ from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer, 
 from confluent_kafka import admin as kafka
 
 from tests.compatibility.program import Program
-from tests.compatibility.stored_broker import OBJECT_STORAGE, StoredBroker, results
-from tests.compatibility.stored_contents import PASSWORD, as_json, contents, table_rows, topics
+from tests.compatibility.stored_broker import OBJECT_STORAGE, PASSWORD, StoredBroker, results
+from tests.compatibility.stored_contents import as_json, contents, table_rows, topics
 from tests.support.brokers.share_groups import configure
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 from tools.data_directory import fill

@@ -15,7 +15,9 @@ FIRST_USER = {"RP_BOOTSTRAP_USER": f"admin:{PASSWORD}"}
 def call(broker, method, path, body=None):
     connection = http.client.HTTPConnection(broker.address, broker.admin_port, timeout=30)
     try:
-        connection.request(method, path, None if body is None else json.dumps(body))
+        connection.request(
+            method, path, None if body is None else json.dumps(body), broker.first_user_headers
+        )
         response = connection.getresponse()
         return response.status, response.read().decode()
     finally:

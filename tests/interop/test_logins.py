@@ -35,7 +35,8 @@ def broker(tmp_path_factory):
     """A broker that requires SASL from its first start, with users `admin` (SCRAM-SHA-256) and `other`
     (SCRAM-SHA-512).
     """
-    process = BrokerProcess(tmp_path_factory.mktemp("closed"), cluster=SASL_REQUIRED, environment=FIRST_USER)
+    cluster = {**SASL_REQUIRED, "superusers": ["admin", "other"]}
+    process = BrokerProcess(tmp_path_factory.mktemp("closed"), cluster=cluster, environment=FIRST_USER)
     process.start()
     other = {"username": "other", "password": PASSWORD, "algorithm": "SCRAM-SHA-512"}
     assert call(process, "POST", "/v1/security/users", other)[0] == 200

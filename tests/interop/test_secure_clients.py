@@ -56,6 +56,7 @@ def secure(tmp_path_factory):
             directory / "broker",
             cluster={
                 "enable_sasl": True,
+                "superusers": ["admin", "other"],
                 "sasl_mechanisms": ["SCRAM", "PLAIN", "OAUTHBEARER"],
                 "oidc_discovery_url": provider.discovery_url,
                 "kafka_sasl_max_reauth_ms": int(SESSION_SECONDS * 1000),

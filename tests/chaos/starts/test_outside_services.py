@@ -99,7 +99,8 @@ def require_records(broker, settings=None):
 
 
 def require_health(broker):
-    wait_until(lambda: ask(broker.admin_url, "GET", "/v1/cluster/health_overview")[1]["is_healthy"], "health")
+    path, headers = "/v1/cluster/health_overview", broker.first_user_headers
+    wait_until(lambda: ask(broker.admin_url, "GET", path, headers=headers)[1]["is_healthy"], "health")
 
 
 def require_exit(broker, cause, status=ExitCode.FAILED):

@@ -47,6 +47,7 @@ def address(tmp_path_factory, ports):
             "enable_rack_awareness": True,
             "superusers": ["admin"],
             "kafka_enable_authorization": False,
+            "admin_api_require_auth": False,
         },
         environment={"RP_BOOTSTRAP_USER": "admin:admin-password"},
     )

@@ -40,7 +40,7 @@ def test_referencing_a_schema_requires_permission_to_read_it(tmp_path):
     first = {"RP_BOOTSTRAP_USER": "root:secret"}
     with BrokerProcess(tmp_path / "broker", registry={}, cluster=cluster, environment=first) as broker:
         eve = {"username": "eve", "password": "secret", "algorithm": "SCRAM-SHA-256"}
-        assert ask(broker.admin_url, "POST", "/v1/security/users", eve)[0] == 200
+        assert ask(broker.admin_url, "POST", "/v1/security/users", eve, login=("root", "secret"))[0] == 200
         login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-256"}
         admin = AdminClient(
             {

@@ -17,7 +17,10 @@ SCHEMA = '{"type": "string"}'
 @pytest.fixture(scope="module")
 def local(tmp_path_factory):
     """The cluster of the profile. Its second Kafka listener requires a login."""
-    process = BrokerProcess(tmp_path_factory.mktemp("local"), registry={})
+    process = BrokerProcess(
+        tmp_path_factory.mktemp("local"), cluster={"admin_api_require_auth": False}, registry={}
+    )
+    process.open_registry()
     process.sasl_port = free_port()
     process.add_listener("sasl", process.sasl_port, "sasl")
     with process:

@@ -169,9 +169,9 @@ def test_missing_and_unauthorized_topics_get_working_fixes(doctor, invoke, monke
     monkeypatch.setenv("RPK_PASS", "secret")
     with process:
         at = address_flags(process)
-        for name in ("admin", "alice"):
-            assert invoke("security", "user", "create", name, "--new-password", "secret", *at).status == 0
         admin, alice = (*at, "-X", "user=admin"), (*at, "-X", "user=alice")
+        for name, caller in (("admin", at), ("alice", admin)):
+            assert invoke("security", "user", "create", name, "--new-password", "secret", *caller).status == 0
         assert invoke("cluster", "config", "set", "kafka_enable_authorization", "true", *admin).status == 0
         assert invoke("topic", "create", "orders", *admin).status == 0
         finding = doctor("--topic", "order", *admin)["topic"]

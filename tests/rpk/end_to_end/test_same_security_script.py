@@ -38,7 +38,11 @@ def bundled(directory: Path, port: int) -> BrokerProcess:
     """Return a bundled broker with authorization and a second, SASL listener."""
     broker = BrokerProcess(
         directory,
-        cluster={"kafka_enable_authorization": True, "superusers": [SUPERUSER, "admin"]},
+        cluster={
+            "kafka_enable_authorization": True,
+            "superusers": [SUPERUSER, "admin"],
+            "admin_api_require_auth": False,
+        },
         environment={"RP_BOOTSTRAP_USER": "admin:secret"},
     )
     broker.add_listener("closed", port, "sasl")

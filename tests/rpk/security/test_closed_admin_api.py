@@ -46,7 +46,7 @@ def test_admin_api_authentication_can_be_enabled_and_disabled(invoke, broker, mo
     refused = invoke("security", "user", "list")
     assert refused.status == 4
     assert "requires authentication" in refused.stderr
-    assert invoke("cluster", "health").status == 0
+    assert invoke("cluster", "health").status == 4
     wait_until(lambda: "'admin' does not exist or the password is wrong" in broker.log())
 
     monkeypatch.setenv("RPK_USER", "admin")

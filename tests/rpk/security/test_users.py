@@ -56,10 +56,18 @@ def test_a_user_logs_in_with_the_printed_password(invoke, broker, monkeypatch, t
     # With --user, --password authenticates the caller, for compatibility with scripts for other releases.
     created = invoke("security", "user", "create", "carol", "--user", "alice", "--password", "third")
     assert len(created.stdout.splitlines()[-1]) == 30
-    assert invoke("security", "user", "delete", "alice").status == 0
-    assert invoke("topic", "list").status == 4, "a deleted user cannot authenticate"
-    monkeypatch.delenv("RPK_USER")
-    assert invoke("security", "user", "list", "--no-headers").stdout.split() == ["bob", "carol"]
+    carol = (
+        "-X",
+        "user=carol",
+        "-X",
+        f"pass={created.stdout.splitlines()[-1]}",
+        "-X",
+        "sasl.mechanism=SCRAM-SHA-256",
+    )
+    assert invoke("topic", "list", *carol).status == 0
+    assert invoke("security", "user", "delete", "carol").status == 0
+    assert invoke("topic", "list", *carol).status == 4, "a deleted user cannot authenticate"
+    assert invoke("security", "user", "list", "--no-headers").stdout.split() == ["alice", "bob"]
 
 
 @pytest.mark.integration
@@ -68,11 +76,12 @@ def test_changes_that_would_lock_out_all_users_are_rejected(invoke, broker):
     refused = invoke("cluster", "config", "set", "admin_api_require_auth", "true")
     assert refused.status == 1
     assert "rpk security user create" in refused.stderr
-    assert invoke("security", "user", "create", "alice").status == 0
-    assert invoke(*closing).status == 0
-    refused = invoke("security", "user", "delete", "alice")
+    assert invoke("security", "user", "create", "alice", "--new-password", "secret").status == 0
+    alice = ("-X", "user=alice", "-X", "pass=secret")
+    assert invoke(*closing, *alice).status == 0
+    refused = invoke("security", "user", "delete", "alice", *alice)
     assert refused.status == 1
-    assert "the last user" in refused.stderr
+    assert "the last " in refused.stderr
 
 
 @pytest.mark.parametrize(

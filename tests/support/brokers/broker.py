@@ -5,6 +5,7 @@ import signal
 import subprocess
 import sys
 import time
+from base64 import b64encode
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -113,6 +114,12 @@ class BrokerProcess:
         document["redpanda"]["kafka_api"].append(entry)
         self.config_path.write_text(yaml.safe_dump(document))
 
+    def open_registry(self) -> None:
+        """Let the Schema Registry accept anonymous requests although Kafka clients log in. Call this before starting."""
+        document = yaml.safe_load(self.config_path.read_text())
+        document["schema_registry"]["schema_registry_api"][0]["authentication_method"] = "none"
+        self.config_path.write_text(yaml.safe_dump(document))
+
     @property
     def bootstrap(self) -> str:
         """`host:port` of the Kafka listener."""
@@ -121,6 +128,14 @@ class BrokerProcess:
     @property
     def admin_url(self) -> str:
         return f"http://{self.address}:{self.admin_port}"
+
+    @property
+    def first_user_headers(self) -> dict[str, str]:
+        """The HTTP Basic credentials of RP_BOOTSTRAP_USER; empty if it is not set."""
+        login = self.environment.get("RP_BOOTSTRAP_USER", "")
+        for mechanism in ("SCRAM-SHA-256", "SCRAM-SHA-512"):
+            login = login.removesuffix(f":{mechanism}")
+        return {"Authorization": f"Basic {b64encode(login.encode()).decode()}"} if login else {}
 
     @property
     def registry_url(self) -> str:

@@ -148,20 +148,27 @@ class ClusterProcesses:
             broker.kill()
 
     def admin(self, path: str, *, at: int = 0, method: str = "GET", body: object = None) -> object:
-        """Send an Admin API request to `brokers[at]`, retrying on 503 (leader election in progress)."""
+        """Send an Admin API request to `brokers[at]`, retrying on 503 (leader election in progress).
+
+        If the broker requires a login, the request is sent as the first user.
+        """
         deadline = time.monotonic() + 30
+        headers: dict[str, str] = {}
         while True:
             try:
-                return self._admin(path, at, method, body)
+                return self._admin(path, at, method, body, headers)
             except urllib.error.HTTPError as error:
+                if error.code == 401 and not headers and (headers := self.brokers[at].first_user_headers):
+                    continue
                 if error.code != 503 or time.monotonic() > deadline:
                     raise
                 time.sleep(0.2)
 
-    def _admin(self, path: str, at: int, method: str, body: object) -> object:
+    def _admin(self, path: str, at: int, method: str, body: object, headers: dict[str, str]) -> object:
         request = urllib.request.Request(
             f"{self.brokers[at].admin_url}{path}",
             method=method,
+            headers=headers,
             data=None if body is None else json.dumps(body).encode(),
         )
         with urllib.request.urlopen(request, timeout=20) as response:

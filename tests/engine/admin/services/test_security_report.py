@@ -57,7 +57,7 @@ def test_alerts_clear_as_authentication_and_tls_are_enabled(broker, tmp_path):
 
     admin.ask("POST", "security/users", {"username": "admin", "password": "secret"})
     admin.set(enable_sasl=True)
-    assert admin.alerts() == everything - {("kafka", "NO_AUTHN")} | {("rpc", "NO_TLS")}
+    assert admin.alerts() == everything - {("kafka", "NO_AUTHN"), ("admin", "NO_AUTHN")} | {("rpc", "NO_TLS")}
     admin.set(superusers=["admin"], admin_api_require_auth=True)
     assert admin.alerts() == {("kafka", "NO_TLS"), ("admin", "NO_TLS"), ("rpc", "NO_TLS")}
 
