@@ -15,13 +15,6 @@ def reject_unsupported(config: NodeConfig) -> None:
                 "mtls_identity needs a listener that asks clients for certificates",
                 "set enabled, truststore_file and require_client_auth in its entry of kafka_api_tls",
             )
-    if not config.seed_servers and not config.empty_seed_starts_cluster:
-        raise ConfigError(
-            config.file,
-            "redpanda.empty_seed_starts_cluster",
-            "is false and there are no seed_servers, so the broker would wait forever",
-            "set it to true",
-        )
     if config.fips_mode != "disabled":
         raise ConfigError(
             config.file, "redpanda.fips_mode", "is not available in this version", "set it to disabled"

@@ -11,7 +11,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from engine.base.startup import StartFailed, system_failure
+from engine.base.startup import StartFailed, config_failure, system_failure
+from engine.config.errors import ConfigError
 from engine.config.node_config import NodeConfig
 from engine.controller.errors import RegistrationRefused
 from engine.controller.members import cluster_secret, identity, membership
@@ -26,6 +27,8 @@ from engine.storage import layout
 from engine.storage.checked_file import copy_of
 from engine.storage.disk import Disk, HostDisk
 from engine.storage.errors import StorageError
+from engine.tls.enrollment import FORMAT as JOINING
+from engine.tls.enrollment import TOKEN_VARIABLE
 
 _DENIALS = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
 _OPENED_FILES = (
@@ -48,7 +51,27 @@ def validate_shard(config: NodeConfig, arguments: Arguments, disk: Disk) -> None
         reject_other_node_id(stored_membership(config.data_directory), config.node_id)
     except RegistrationRefused as error:
         raise StartFailed(str(error)) from error
+    if arguments.shard is None:
+        require_way_into_cluster(config, arguments)
     _validate_listeners(config, is_sharded=arguments.smp > 1 or arguments.shard is not None)
+
+
+def require_way_into_cluster(config: NodeConfig, arguments: Arguments) -> None:
+    """Raise `StartFailed` if the host may not create a cluster, and has no seeds, join token or membership."""
+    if config.seed_servers or config.empty_seed_starts_cluster:
+        return
+    if arguments.join_token_file or os.environ.get(TOKEN_VARIABLE):
+        return
+    names = (membership.FILE_NAME, copy_of(membership.FILE_NAME), JOINING.name)
+    if not any(os.path.exists(config.data_directory / name) for name in names):
+        raise config_failure(
+            ConfigError(
+                config.file,
+                "redpanda.empty_seed_starts_cluster",
+                "is false, and the broker has no seed_servers, no join token and no cluster",
+                f"to join one, pass --join-token-file or set {TOKEN_VARIABLE}; to create one, set it to true",
+            )
+        )
 
 
 def stored_membership(directory: Path) -> Membership | None:

@@ -37,15 +37,17 @@ def serves_other_hosts(file: NodeFile) -> bool:
 
 
 def require_login_or_choice(run: Run, file: NodeFile, address: str) -> None:
-    """Raise UsageError if the file would open a broker to other hosts, and nothing states that choice."""
+    """Raise UsageError if the file would open a broker to other hosts, and nothing states that choice.
+
+    A join token closes only a broker that joins, so the file then forbids creating a cluster without seeds.
+    """
     from rpk.redpanda.service_unit import JOIN_TOKEN_VARIABLE  # `start` loads this module, and not the tuners
 
-    if (
-        not serves_other_hosts(file)
-        or run.environment.get(JOIN_TOKEN_VARIABLE)
-        or open_start_reason(run, file)
-        or _requires_login(file)
-    ):
+    if not serves_other_hosts(file) or open_start_reason(run, file) or _requires_login(file):
+        return
+    # A host that is its own seed would create a cluster with its other seeds, whatever that key is.
+    if run.environment.get(JOIN_TOKEN_VARIABLE) and not _is_own_seed(file):
+        file.set("redpanda.empty_seed_starts_cluster", value=False)
         return
     first_properties = os.path.join(os.path.dirname(os.path.abspath(file.path)), ".bootstrap.yaml")
     raise UsageError(
@@ -54,6 +56,11 @@ def require_login_or_choice(run: Run, file: NodeFile, address: str) -> None:
         f"{first_properties} before the first start; or, to join a secured cluster, set {JOIN_TOKEN_VARIABLE}; "
         "or run rpk security enable if the broker already runs. To accept an open broker, add --open",
     )
+
+
+def _is_own_seed(file: NodeFile) -> bool:
+    node = load(file)
+    return node.advertised_rpc_api in node.seed_servers
 
 
 def _requires_login(file: NodeFile) -> bool:

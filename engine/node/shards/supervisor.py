@@ -36,6 +36,7 @@ from engine.node.shards.cpus import usable_cpus
 from engine.node.shards.directories import check_no_shard_omitted
 from engine.node.shards.plan import ALL_DECOMMISSIONED, MEBIBYTE, ShardPlan, listening, plan_shards
 from engine.node.shards.process import ShardProcess
+from engine.node.validation import require_way_into_cluster
 from engine.storage.disk import HostDisk
 from engine.tls.enrollment import certify_shards, enroll
 
@@ -62,6 +63,7 @@ def run_shards(arguments: Arguments, argv: Sequence[str]) -> int:
 def _supervise(config: NodeConfig, arguments: Arguments, argv: Sequence[str]) -> int:
     log_start(config, arguments)
     check_no_shard_omitted(config.data_directory, arguments.smp)
+    require_way_into_cluster(config, arguments)
     cpus = usable_cpus(arguments.cpus)
     plans = plan_shards(config, arguments, cpus=cpus, available_bytes=available_bytes())
     for index in sorted(set(range(arguments.smp)) - set(plans[0].host_shards)):

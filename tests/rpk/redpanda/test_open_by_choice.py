@@ -2,11 +2,18 @@
 
 import json
 import os
+from dataclasses import replace
 
 import pytest
 import yaml
 
+from engine.base.startup import StartFailed
 from engine.config import open_start
+from engine.controller.members.membership import Membership, MembershipFile
+from engine.node.arguments import Arguments
+from engine.node.node_file import load_node_file
+from engine.node.validation import validate_shard
+from engine.storage.disk import HostDisk
 from rpk.redpanda import default_addresses
 from tests.support.ports import free_ports
 
@@ -65,6 +72,21 @@ def test_bootstrap_accepts_each_stated_choice(rpk, home, monkeypatch):
         with monkeypatch.context() as patch:
             patch.setenv(name, value)
             assert rpk(*words, **node).status == 0, name
+
+
+def test_a_host_that_was_set_up_to_join_creates_no_cluster(rpk, config, home, monkeypatch):
+    monkeypatch.setenv("RPK_JOIN_TOKEN", "token")
+    assert rpk("config", "bootstrap", "--self", "10.0.0.1").status == 0
+    arguments = Arguments(config_file=str(config))
+    node = load_node_file(arguments)
+    validate_shard(node, arguments, HostDisk())
+    monkeypatch.delenv("RPK_JOIN_TOKEN")
+    with pytest.raises(StartFailed, match="--join-token-file"):
+        validate_shard(node, arguments, HostDisk())
+    validate_shard(node, replace(arguments, join_token_file="token"), HostDisk())
+    (home / "data").mkdir(exist_ok=True)
+    MembershipFile(HostDisk(), home / "data").save(Membership(node_id=3))
+    validate_shard(node, arguments, HostDisk())
 
 
 def test_bootstrap_decides_by_the_properties_that_will_apply(rpk, home):
