@@ -9,7 +9,7 @@ started. Everything runs on the loop thread.
 import asyncio
 import logging
 import socket
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Coroutine, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -22,8 +22,8 @@ from engine.base.tasks import settle
 from engine.client.client import Client
 from engine.client.directory import ControllerDirectory
 from engine.config.cluster_config import ClusterConfig
-from engine.config.first_start import DEV_CONTAINER
 from engine.config.node_config import NodeConfig
+from engine.config.open_start import is_open_start
 from engine.config.property import PropertyValue
 from engine.controller.decisions.lockout import (
     AUTHENTICATION_PROPERTIES,
@@ -63,7 +63,15 @@ from engine.node.http_listeners import bind_admin, bind_proxy, bind_registry
 from engine.node.kafka_server import group_configs, kafka_listeners, start_kafka
 from engine.node.local_parts import LocalParts
 from engine.node.memory import PRODUCER_STATE_BYTES, MemoryPlan
-from engine.node.mode_defaults import DefaultsReset, mode_defaults, record_defaults
+from engine.node.mode_defaults import (
+    ModeChange,
+    has_record,
+    keep_admin_api_open,
+    mode_defaults,
+    read_record,
+    record_defaults,
+    reset_defaults,
+)
 from engine.node.proxy import serve_proxy
 from engine.node.recovery_mode import RecoveryModePartitions
 from engine.node.registration import BrokerIdentity
@@ -72,6 +80,7 @@ from engine.node.settings import group_config, storage_config, transform_setting
 from engine.node.shards.directories import mark_decommissioned
 from engine.node.stop_stack import StopStack
 from engine.node.transactions import start_transactions
+from engine.node.validation import stored_membership
 from engine.partition.producer_limit import ProducerLimit
 from engine.security.login_policy import KAFKA_ENABLE_AUTHORIZATION, LoginPolicy
 from engine.storage import layout
@@ -334,6 +343,9 @@ class Shard:
             versions=self._arguments.versions,
             protocol_version=self._arguments.protocol_version,
         )
+        if stored_membership(config.data_directory) is None:
+            # Before joining, so that a new member is never taken for an upgraded one.
+            record_defaults(local.disk, config, mode_defaults(self._arguments.mode))
         discovered = await find_cluster(local, identity, self._stops)
         backend_type = RecoveryModePartitions if config.recovery_mode_enabled else LocalPartitions
         cluster = Cluster(local, identity, discovered, backend_type)
@@ -381,17 +393,24 @@ class Shard:
     async def _apply_mode(self, local: LocalParts, cluster: Cluster, *, is_founding: bool) -> None:
         """Record the properties that the start mode chooses or, in production mode, reset the recorded ones."""
         config, defaults = local.config, mode_defaults(self._arguments.mode)
+        controller, disk, directory = cluster.controller, local.disk, config.data_directory
         if is_founding:
-            record_defaults(local.disk, config, defaults)
-        elif self._arguments.mode == "dev-container":
-            with suppress(
-                OSError
-            ):  # an earlier release kept no record; a full disk must not prevent the start
-                record_defaults(local.disk, config, DEV_CONTAINER)
-        elif config.production_mode:
-            reset = DefaultsReset(cluster.controller, local.disk, config.data_directory, kept=defaults)
-            self._stops.push("reset of the mode's properties", reset.close)
-            await reset.wait()
+            record_defaults(disk, config, defaults)
+        elif not has_record(directory):
+            if is_open_start():
+                await self._change_mode(keep_admin_api_open(controller, disk, config, defaults))
+            else:
+                with suppress(OSError):  # a full disk must not prevent the start
+                    record_defaults(disk, config, defaults)
+        elif config.production_mode and self._arguments.mode != "dev-container":
+            await self._change_mode(
+                reset_defaults(controller, disk, directory, read_record(directory), defaults)
+            )
+
+    async def _change_mode(self, work: Coroutine[object, object, None]) -> None:
+        change = ModeChange(work)
+        self._stops.push("properties of the mode", change.close)
+        await change.wait()
 
     def _start_client(self, local: LocalParts, cluster: Cluster) -> Client:
         directory = ControllerDirectory(cluster.controller)

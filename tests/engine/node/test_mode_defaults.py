@@ -4,9 +4,11 @@ import json
 import urllib.request
 
 import pytest
+import requests
 import yaml
 
 from engine.config import open_start
+from engine.node import mode_defaults
 from tests.support.brokers.broker import BrokerProcess
 
 pytestmark = pytest.mark.integration
@@ -53,3 +55,20 @@ def test_production_mode_resets_only_what_development_mode_chose(tmp_path):
         change(broker, write_caching_default="true")
     with broker:
         assert overrides(broker)["write_caching_default"] == "true", "a later choice stays"
+
+
+@pytest.mark.parametrize("is_upgraded", [True, False])
+def test_an_open_start_keeps_the_admin_api_open_only_after_an_upgrade(tmp_path, is_upgraded):
+    broker = BrokerProcess(
+        tmp_path, cluster={"enable_sasl": True}, environment={"RP_BOOTSTRAP_USER": "admin:sesame-sesame"}
+    )
+    with broker:
+        pass
+    if is_upgraded:  # an earlier release kept no record
+        (broker.data_directory / mode_defaults.NAME).unlink(missing_ok=True)
+    broker.environment[open_start.VARIABLE] = open_start.COMPATIBLE
+    with broker:
+        for path in ("/v1/security/users", "/v1/cluster/health_overview"):
+            assert requests.get(broker.admin_url + path, timeout=30).status_code == (
+                200 if is_upgraded else 401
+            )
