@@ -6,7 +6,7 @@ seconds.
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 
 from engine.base.errors import OperatingError
@@ -18,6 +18,7 @@ from engine.config.property import PropertyValue
 from engine.controller.errors import CommandRefused, ControllerError
 from engine.controller.runtime import Controller
 from engine.controller.tables.records import as_json
+from engine.security.login_policy import ENABLE_SASL, KAFKA_ENABLE_AUTHORIZATION, LoginPolicy
 from engine.storage.layout import DEFAULT_NAMESPACE
 
 logger = logging.getLogger(__name__)
@@ -44,6 +45,20 @@ def read_first_properties(
         stored = ClusterConfig()
         stored.replace(cached or {}, 0)
         return stored.overrides
+
+
+def with_enforced_acls(
+    properties: Mapping[str, PropertyValue], kafka_methods: Sequence[str | None]
+) -> Mapping[str, PropertyValue]:
+    """Return a new cluster's properties, with ACLs enforced as under `enable_sasl` if every listener requires SASL."""
+    if (
+        set(kafka_methods) == {"sasl"}
+        and LoginPolicy(properties, kafka_methods).admin
+        and properties.get(ENABLE_SASL) is not True
+        and properties.get(KAFKA_ENABLE_AUTHORIZATION) is None
+    ):
+        return {**properties, KAFKA_ENABLE_AUTHORIZATION: True}
+    return properties
 
 
 class BootstrapProperties:

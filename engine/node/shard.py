@@ -55,7 +55,7 @@ from engine.node.cluster import Cluster
 from engine.node.cluster_monitor import ClusterMonitor
 from engine.node.config_cache import read_cache, write_cache
 from engine.node.find_cluster import find_cluster
-from engine.node.first_properties import BootstrapProperties, read_first_properties
+from engine.node.first_properties import BootstrapProperties, read_first_properties, with_enforced_acls
 from engine.node.host_clock import host_clock
 from engine.node.host_monitor import HostMonitor
 from engine.node.housekeeping import Housekeeping
@@ -367,6 +367,8 @@ class Shard:
         is_new = not controller.cluster_config_version and not controller.topics
         is_founding = is_new and bool(discovered.membership.founders)
         await self._apply_mode(local, cluster, is_founding=is_founding)
+        if is_founding and not controller.users.by_name:
+            first_start = with_enforced_acls(first_start, config.kafka_methods)
         if is_founding and (first_start or first_user):
             begin = partial(create_bootstrap_user, controller, first_user)
             properties = with_first_superuser(first_start, first_user, config.kafka_methods)
