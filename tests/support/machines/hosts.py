@@ -19,6 +19,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 from tests.support.brokers.broker import BrokerFailed, BrokerProcess
 from tests.support.waiting import WAIT_SECONDS_MAX
@@ -26,6 +27,7 @@ from tests.support.waiting import WAIT_SECONDS_MAX
 RPK = str(Path(sys.executable).with_name("rpk"))
 TOOLS = ("unshare", "nsenter", "setpriv", "ip")
 KAFKA_PORT, ADMIN_PORT, RPC_PORT = 9092, 9644, 33145
+T = TypeVar("T")
 
 
 def missing() -> str | None:
@@ -74,6 +76,7 @@ class Host:
         self.address = f"10.77.0.{number}"
         self.directory = directory
         self._namespace = Namespace()
+        self.namespace_path = self._namespace.path
         name = f"host{number}"
         lan.namespace.ip(
             "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", str(self._namespace.pid)
@@ -193,6 +196,10 @@ class Lan:
         self.hosts = [Host(self, number, directory / f"host{number}") for number in range(1, count + 1)]
         # Network namespaces are per thread, so one thread can act as the client.
         self._outside = ThreadPoolExecutor(1, initializer=partial(_enter, self.namespace.path))
+
+    def from_outside(self, function: Callable[[], T]) -> T:
+        """Call `function` in the client namespace."""
+        return self._outside.submit(function).result()
 
     def get(self, url: str) -> object:
         """Fetch JSON from the client namespace. Raises OSError."""
