@@ -1,4 +1,4 @@
-"""A rolling upgrade from the previous release's own code, with TLS, SASL and two shards per host. Needs the git history."""
+"""A rolling upgrade from the previous release's own code, open and secured, with two shards per host. Needs the git history."""
 
 from pathlib import Path
 
@@ -18,13 +18,15 @@ pytestmark = [pytest.mark.soak, pytest.mark.timeout(900), pytest.mark.xdist_grou
 
 OLD_VERSION, NEW_VERSION = max(FORMATS), SUPPORTED.latest
 USER, PASSWORD = "app", "sesame-sesame"
+LOGIN = {"sasl.mechanism": "SCRAM-SHA-256", "sasl.username": USER, "sasl.password": PASSWORD}
 
 
-class SecuredCluster:
-    """Three hosts that the previous release forms and secures. Its rpk operates them throughout."""
+class OldCluster:
+    """Three hosts that the previous release forms, and optionally secures. Its rpk operates them throughout."""
 
     def __init__(self, processes, program):
         self.hosts, self._program = processes.brokers, program
+        self.security, self._ca = {}, None
         admin = ",".join(
             f"{host.address}:{host.admin_port + offset}"
             for host in self.hosts
@@ -32,17 +34,21 @@ class SecuredCluster:
         )
         self.rpk(f"profile create open -s brokers={processes.bootstrap} -s admin.hosts={admin}")
         self.wait_healthy()
+
+    def enable_sasl(self):
+        """Require logins on the Kafka API only, so that the upgrade closes the Admin API."""
+        self.rpk(f"security user create {USER} --password {PASSWORD}")
+        self.rpk(f"profile set user={USER} pass={PASSWORD} sasl.mechanism=SCRAM-SHA-256")
+        self.rpk(f"cluster config set superusers [{USER}]")
+        self.rpk("cluster config set enable_sasl true")
+        self.security = {"security.protocol": "SASL_PLAINTEXT", **LOGIN}
+
+    def enable_security(self):
         self.rpk(f"security user create {USER} --password {PASSWORD}")
         self.rpk("security enable --force")
         self.rpk(f"cluster config set superusers [admin,{USER}]")
-        (self._ca,) = map(str, Path(program.home).rglob("ca.pem"))
-        self.security = {
-            "security.protocol": "SASL_SSL",
-            "ssl.ca.location": self._ca,
-            "sasl.mechanism": "SCRAM-SHA-256",
-            "sasl.username": USER,
-            "sasl.password": PASSWORD,
-        }
+        (self._ca,) = map(str, Path(self._program.home).rglob("ca.pem"))
+        self.security = {"security.protocol": "SASL_SSL", "ssl.ca.location": self._ca, **LOGIN}
 
     def rpk(self, line):
         result = self._program.run(*line.split())
@@ -52,13 +58,15 @@ class SecuredCluster:
     def wait_healthy(self):
         self.rpk("cluster health --exit-when-healthy --expect-brokers 6 --timeout 100s")
 
+    def features(self, login):
+        """Return each host's response to /v1/features."""
+        scheme = "https" if self._ca else "http"
+        urls = [f"{scheme}://{host.address}:{host.admin_port}/v1/features" for host in self.hosts]
+        return [requests.get(url, auth=login, verify=self._ca, timeout=60) for url in urls]
+
     def versions(self, field):
         """Return a field of each host's /v1/features."""
-        urls = [f"https://{host.address}:{host.admin_port}/v1/features" for host in self.hosts]
-        return [
-            requests.get(url, auth=(USER, PASSWORD), verify=self._ca, timeout=60).json()[field]
-            for url in urls
-        ]
+        return [each.json()[field] for each in self.features((USER, PASSWORD) if self.security else None)]
 
     def restart(self, index, checkout, *, kill=False):
         host = self.hosts[index]
@@ -75,13 +83,23 @@ class SecuredCluster:
         self.wait_healthy()
 
 
-@pytest.mark.parametrize("kill", [False, True], ids=["rollback after a stop", "rollback after a kill"])
-def test_transactions_stay_exactly_once_through_an_upgrade_with_a_rollback(tmp_path, request, kill):
+@pytest.mark.parametrize(
+    ("secure", "kill"),
+    [
+        pytest.param(OldCluster.enable_security, False, id="rollback after a stop"),
+        pytest.param(OldCluster.enable_security, True, id="rollback after a kill"),
+        pytest.param(OldCluster.enable_sasl, False, id="only SASL"),
+        pytest.param(None, False, id="open"),
+    ],
+)
+def test_transactions_stay_exactly_once_through_an_upgrade_with_a_rollback(tmp_path, request, secure, kill):
     old = check_out(FORMATS[OLD_VERSION][0], tmp_path / "old")
     processes = ClusterProcesses(tmp_path, shards=2, environment={"PYTHONPATH": str(old)})
     request.addfinalizer(processes.stop)
     with Program(tmp_path / "home", old) as program:
-        cluster = SecuredCluster(processes.start(), program)
+        cluster = OldCluster(processes.start(), program)
+        if secure:
+            secure(cluster)
         running, topics = [OLD_VERSION] * 3, []
         with CopyWorkload(processes.bootstrap, records_per_second=50, security=cluster.security) as load:
 
@@ -102,6 +120,7 @@ def test_transactions_stay_exactly_once_through_an_upgrade_with_a_rollback(tmp_p
             assert load.finish() == {}
             assert check_copies(load.sent, read(load.client, load.source)) == {}
         assert set(topics) <= set(cluster.rpk("topic list").split())
+        assert {each.status_code for each in cluster.features(None)} == {401 if secure else 200}
     # The previous release logs a traceback of its own if it stops with a pending write-cached sync.
     frame = f'File "{ROOT / "engine"}'
     assert [host.log_path for host in cluster.hosts if frame in host.log_path.read_text()] == []
