@@ -15,11 +15,6 @@ OPEN_ADMIN_API: Mapping[str, bool] = MappingProxyType(
 )
 
 
-def is_development_container(environment: Mapping[str, str] = os.environ) -> bool:
-    """Return whether this broker runs in development mode inside a container."""
-    return environment.get(VARIABLE) == DEVELOPMENT_CONTAINER
-
-
 def is_open_start(environment: Mapping[str, str] = os.environ) -> bool:
     """Return whether a cluster that this broker creates defaults to `OPEN_ADMIN_API`."""
     return environment.get(VARIABLE) in (DEVELOPMENT_CONTAINER, COMPATIBLE)

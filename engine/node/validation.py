@@ -11,8 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from engine.base.startup import StartFailed, config_failure, system_failure
-from engine.config.errors import ConfigError
+from engine.base.startup import StartFailed, system_failure
 from engine.config.node_config import NodeConfig
 from engine.controller.errors import RegistrationRefused
 from engine.controller.members import cluster_secret, identity, membership
@@ -20,6 +19,7 @@ from engine.controller.members.formation import reject_other_node_id
 from engine.controller.members.membership import Membership, MembershipFile
 from engine.node import pid_file
 from engine.node.arguments import Arguments
+from engine.node.cluster_entry import require_way_into_cluster
 from engine.node.formats import refuse_newer
 from engine.node.listener_sockets import RPC, ListenerSockets, listener_sockets
 from engine.node.shards.plan import listening
@@ -27,8 +27,6 @@ from engine.storage import layout
 from engine.storage.checked_file import copy_of
 from engine.storage.disk import Disk, HostDisk
 from engine.storage.errors import StorageError
-from engine.tls.enrollment import FORMAT as JOINING
-from engine.tls.enrollment import TOKEN_VARIABLE
 
 _DENIALS = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
 _OPENED_FILES = (
@@ -54,24 +52,6 @@ def validate_shard(config: NodeConfig, arguments: Arguments, disk: Disk) -> None
     if arguments.shard is None:
         require_way_into_cluster(config, arguments)
     _validate_listeners(config, is_sharded=arguments.smp > 1 or arguments.shard is not None)
-
-
-def require_way_into_cluster(config: NodeConfig, arguments: Arguments) -> None:
-    """Raise `StartFailed` if the host may not create a cluster, and has no seeds, join token or membership."""
-    if config.seed_servers or config.empty_seed_starts_cluster:
-        return
-    if arguments.join_token_file or os.environ.get(TOKEN_VARIABLE):
-        return
-    names = (membership.FILE_NAME, copy_of(membership.FILE_NAME), JOINING.name)
-    if not any(os.path.exists(config.data_directory / name) for name in names):
-        raise config_failure(
-            ConfigError(
-                config.file,
-                "redpanda.empty_seed_starts_cluster",
-                "is false, and the broker has no seed_servers, no join token and no cluster",
-                f"to join one, pass --join-token-file or set {TOKEN_VARIABLE}; to create one, set it to true",
-            )
-        )
 
 
 def stored_membership(directory: Path) -> Membership | None:

@@ -177,9 +177,8 @@ class UserService:
 
     async def _matching(self, name: str, password: str, mechanism: str) -> ScramCredential | None:
         existing = self._controller.users.credential(name, mechanism)
-        return (
-            existing if existing and await asyncio.to_thread(password_matches, existing, password) else None
-        )
+        matches = existing is not None and await asyncio.to_thread(password_matches, existing, password)
+        return existing if matches else None
 
     @staticmethod
     def _check(password: str, mechanism: str) -> None:

@@ -28,6 +28,7 @@ from engine.config.node_config import NodeConfig
 from engine.controller.members.identity import host_uuid
 from engine.node import file_owners
 from engine.node.arguments import Arguments
+from engine.node.cluster_entry import require_way_into_cluster
 from engine.node.formats import refuse_newer
 from engine.node.node_file import load_node_file, log_start
 from engine.node.pid_file import PidFile
@@ -36,7 +37,6 @@ from engine.node.shards.cpus import usable_cpus
 from engine.node.shards.directories import check_no_shard_omitted
 from engine.node.shards.plan import ALL_DECOMMISSIONED, MEBIBYTE, ShardPlan, listening, plan_shards
 from engine.node.shards.process import ShardProcess
-from engine.node.validation import require_way_into_cluster
 from engine.storage.disk import HostDisk
 from engine.tls.enrollment import certify_shards, enroll
 
