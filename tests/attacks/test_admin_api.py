@@ -5,8 +5,10 @@ from base64 import b64encode
 
 import pytest
 
+from engine.security.acls import CLUSTER_NAME, Operation, Resource
 from engine.wire.api_keys import ApiKey
 from tests.attacks.conftest import ADMIN, PASSWORD
+from tests.attacks.test_requests import acls
 
 pytestmark = [pytest.mark.integration, pytest.mark.xdist_group("attacks"), pytest.mark.timeout(180)]
 USER = {"username": "intruder", "password": "secret-123", "algorithm": "SCRAM-SHA-256"}
@@ -85,7 +87,13 @@ def test_transform_environment_is_redacted_for_non_superusers(target, secret_top
     assert status == 200, text
     assert "hunter-2" in target.http("GET", "/v1/transform")[1]
     alice = "Basic " + b64encode(f"alice:{PASSWORD}".encode()).decode()
-    status, text = target.http("GET", "/v1/transform", Authorization=alice)
+    assert target.http("GET", "/v1/transform", Authorization=alice)[0] == 403
+    describe = {
+        "resource_type": Resource.CLUSTER, "resource_name": CLUSTER_NAME, "resource_pattern_type": 3,
+        "principal": "User:alice", "host": "*", "operation": Operation.DESCRIBE, "permission_type": 3,
+    }  # fmt: skip
+    with target.connect(ADMIN) as admin, acls(admin, describe):
+        status, text = target.http("GET", "/v1/transform", Authorization=alice)
     assert status == 200
     assert json.loads(text)[0]["environment"] == [{"key": "TOKEN", "value": "[secret]"}]
     assert target.http("DELETE", "/v1/transform/leak", Authorization=alice)[0] == 403
