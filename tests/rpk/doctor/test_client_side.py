@@ -51,7 +51,7 @@ def check(address, admin_host=None, down=(), **values):
     texts = {"brokers": address, "globals.dial_timeout": "30s", **values}
     clients = Clients(Settings({name: Value(text, "-X") for name, text in texts.items()}), 30.0)
     with clients.kafka(address) as client:
-        return client_side.findings(clients, client, admin_host, down)
+        return client_side.findings(clients, client, admin_host, admin_host, down)
 
 
 def about(address, name):
