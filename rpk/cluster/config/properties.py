@@ -86,6 +86,7 @@ def apply_and_report(
     """Apply a change, and print the old and new values and the brokers that need a restart."""
     from engine.config.broker_overrides import BROKER_OVERRIDES, describe_shadowing
 
+    schema = client.config.schema()  # first, because the change may close the Admin API to this caller
     version = write_properties(client, upserts, removes, run.out.notice, edits)
     try:
         after, statuses, is_read = client.config.values(), client.config.status(), True
@@ -93,11 +94,9 @@ def apply_and_report(
         after, statuses, is_read = dict(before), [], False
         run.out.notice("the Admin API now requires a login: set RPK_USER and RPK_PASS")
     if client.dry_run or not is_read:
-        defaults = {
-            name: client.config.schema()[name].get("default") if is_read else None for name in removes
-        }
+        defaults = {name: schema.get(name, {}).get("default") for name in removes}
         edited = {edit.name: edit.applied_to(after.get(edit.name)) for edit in edits}
-        planned = {name: _shown(client.config.schema(), name, value) for name, value in upserts.items()}
+        planned = {name: _shown(schema, name, value) for name, value in upserts.items()}
         after = {**after, **planned, **defaults, **edited}
     rows = [
         {"property": name, "prior": mask_setting(before.get(name)), "new": mask_setting(after.get(name))}
