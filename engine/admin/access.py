@@ -1,4 +1,4 @@
-"""Who may use the Admin API, and the changes of properties that would lock its caller out."""
+"""Authorization of Admin API requests, and the check of property changes for a lockout."""
 
 import ipaddress
 from collections.abc import Collection, Mapping
@@ -33,15 +33,15 @@ class AdminAccess:
 
     def requires_login(self, scope: Scope) -> bool:
         """Return whether this request needs credentials."""
-        return self._policy.admin and not (self._awaits_administrator(self._config) and _is_local(scope))
+        return self._policy.admin and not (self.awaits_administrator() and _is_local(scope))
 
     def awaits_administrator(self) -> bool:
-        """Return whether only the broker's host is admitted, because nobody could log in to make changes."""
+        """Return whether only the broker's host is admitted, because no superuser has a password."""
         return self._policy.admin and self._awaits_administrator(self._config)
 
     def is_superuser(self, scope: Scope) -> bool:
         """Return whether the caller may make changes: as a superuser, or because none is required."""
-        superusers = superuser_names(self._config.get(SUPERUSERS))
+        superusers = self._policy.superusers
         return not self.requires_login(scope) or not superusers or scope.get(USER) in superusers
 
     def may_describe(self, scope: Scope) -> bool:

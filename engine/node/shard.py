@@ -221,7 +221,7 @@ class Shard:
         )
         stops.push("leaderships", cluster.resign)  # while clients are still served
         policy = LoginPolicy(cluster_config, self._config.kafka_methods)
-        reset = AdminReset(cluster.controller, cluster_config, policy, self._config.data_directory)
+        reset = AdminReset(cluster.controller, policy, self._config.data_directory)
         reset.start()
         stops.push("administrator's reset", reset.stop)
         metrics = serve_admin(

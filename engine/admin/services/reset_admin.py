@@ -20,12 +20,11 @@ from engine.controller.decisions.commands import UserChange
 from engine.controller.errors import ControllerError
 from engine.security.login_policy import LoginPolicy
 from engine.security.scram import HASHES, ITERATIONS, ITERATIONS_MAX, ScramCredential
-from engine.security.superusers import SUPERUSERS, superuser_names
+from engine.security.superusers import SUPERUSERS
 from engine.security.user_names import user_name_error
 from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
-    from engine.config.cluster_config import ClusterConfig
     from engine.controller.runtime import Controller
 
 logger = logging.getLogger(__name__)
@@ -38,12 +37,9 @@ BYTES_MAX = 4_096
 class AdminReset:
     """Polls for the reset file. Loop thread only."""
 
-    def __init__(
-        self, controller: "Controller", config: "ClusterConfig", policy: LoginPolicy, directory: Path
-    ) -> None:
+    def __init__(self, controller: "Controller", policy: LoginPolicy, directory: Path) -> None:
         """`directory` is the broker's data directory."""
         self._controller = controller
-        self._config = config
         self._policy = policy
         self._path = directory / FILE
         self._task = BackgroundTask(self._run, "administrator's reset")
@@ -79,7 +75,7 @@ class AdminReset:
         if outcome.error is not ErrorCode.NONE:
             raise ValueError(outcome.message or outcome.error.name)
         # Without superusers every user may change the cluster; adding one would start enforcing ACLs.
-        superusers = superuser_names(self._config.get(SUPERUSERS))
+        superusers = self._policy.superusers
         if user not in superusers and (superusers or (is_first and self._policy.lacks_superuser)):
             await self._controller.set_cluster_config({}, edits=[ListEdit(name=SUPERUSERS, add=(user,))])
         logger.warning("reset the password of user %s, as requested by a file in the data directory", user)

@@ -11,7 +11,6 @@ from engine.kafka.context import Services
 from engine.kafka.login import LoginRules, Logins
 from engine.net.acceptor import ListenerTls, TlsMode
 from engine.security.login_policy import LoginPolicy
-from engine.security.superusers import SUPERUSERS, superuser_names
 from engine.tls.listeners import BrokerTls
 
 NO_TLS, NO_AUTHN, NO_AUTHZ = "NO_TLS", "NO_AUTHN", "NO_AUTHZ"
@@ -71,10 +70,9 @@ class SecurityReport:
             }
 
     def _admin(self) -> Iterator[dict[str, object]]:
-        config = self.kafka.cluster_config
         required = self.policy.admin
         # Without superusers, every user may change everything.
-        authorized = required and bool(superuser_names(config.get(SUPERUSERS)))
+        authorized = required and bool(self.policy.superusers)
         for entry in self.kafka.node_config.admin:
             yield self._listener("admin", entry, "BASIC" if required else "None", authorized=authorized)
 

@@ -53,15 +53,9 @@ def needed(
         denial
         for denial in sorted(denials)
         if denial.resource_type in _RESOURCE_FLAGS
-        and not _is_void(denial)
+        and not denial.denies_no_topic
         and (any(_covers(denial, *each) for each in moved) or any(_overlap(denial, each) for each in grants))
     ]
-
-
-def _is_void(acl: Acl) -> bool:
-    """Whether the ACL matches no topic, because its name has an asterisk that is not the wildcard."""
-    name = acl.resource_name or ""
-    return acl.resource_type == "topic" and "*" in name and (name, acl.pattern) != ("*", "literal")
 
 
 def is_present(denial: Acl, destination: Collection[Acl]) -> bool:
