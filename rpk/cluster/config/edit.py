@@ -56,4 +56,4 @@ def command(
                 if isinstance(upserts.get(name), list)
             ]
             confirm_retention(run, client, schema, upserts, removes, current_values)
-            properties.apply_and_report(run, client, upserts, removes, current_values, edits)
+            properties.apply_and_report(run, client, schema, upserts, removes, current_values, edits)

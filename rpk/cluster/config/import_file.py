@@ -53,4 +53,4 @@ def command(
             run.out.done("No changes were made.", changes=[])
             return
         confirm_retention(run, client, schema, upserts, removes, current_values)
-        properties.apply_and_report(run, client, upserts, removes, current_values)
+        properties.apply_and_report(run, client, schema, upserts, removes, current_values)

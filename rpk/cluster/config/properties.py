@@ -78,6 +78,7 @@ def parse(entry: Mapping[str, Any], name: str, text: str) -> tuple[Json, bool]:
 def apply_and_report(
     run: Run,
     client: AdminClient,
+    schema: Mapping[str, Mapping[str, Any]],
     upserts: Mapping[str, Json],
     removes: Sequence[str],
     before: Mapping[str, Json],
@@ -86,7 +87,6 @@ def apply_and_report(
     """Apply a change, and print the old and new values and the brokers that need a restart."""
     from engine.config.broker_overrides import BROKER_OVERRIDES, describe_shadowing
 
-    schema = client.config.schema()  # first, because the change may close the Admin API to this caller
     version = write_properties(client, upserts, removes, run.out.notice, edits)
     try:
         after, statuses, is_read = client.config.values(), client.config.status(), True

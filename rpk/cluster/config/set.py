@@ -56,7 +56,7 @@ def command(
         before = client.config.values()
         removes = [name for name in removes if name in before]
         confirm_retention(run, client, known, upserts, removes, before)
-        properties.apply_and_report(run, client, upserts, removes, before)
+        properties.apply_and_report(run, client, known, upserts, removes, before)
 
 
 def parse_pairs(args: Sequence[str]) -> list[tuple[str, str]]:
