@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.client import KafkaClient
+from rpk.client.stopped_cluster import check_profile
+from rpk.config.address_sources import KAFKA
 from rpk.config.run import Run, current
 from rpk.config.settings import Settings, Value
 from rpk.out.errors import RpkError
@@ -31,6 +33,7 @@ def command(
     if name is not None:
         run.options.profile = name
     settings = run.settings
+    check_profile(settings, KAFKA)
     results = _kafka(run, settings)
     results.extend(_admin(run))
     if not settings.is_default("registry.hosts"):

@@ -46,7 +46,8 @@ def test_deletion_through_a_named_profile_is_refused(invoke, stopped, monkeypatc
 
 
 @pytest.mark.parametrize(
-    "line", ["topic delete orders", "topic create orders", "topic list", "topic produce t"]
+    "line",
+    ["topic delete orders", "topic create orders", "topic list", "topic produce t", "profile validate"],
 )
 def test_the_selected_profile_is_refused_too(invoke, stopped, line):
     result = invoke(*line.split())
