@@ -12,7 +12,7 @@ from engine.base.errors import OperatingError
 
 RESOLVE_S = 1.0
 CACHE_S = 1.0
-"""Strangers can cause at most one round of name lookups in this time."""
+"""How long resolved addresses are reused, which limits the DNS lookups that unauthenticated callers cause."""
 
 
 class JoinRefused(OperatingError):

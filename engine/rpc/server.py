@@ -51,9 +51,9 @@ class Handlers:
         self.messages: dict[int, MessageHandler] = {}
         self.requests: dict[int, RequestHandler] = {}
         self.for_guests: set[int] = set()
+        """Requests that brokers may make before they are members."""
         self.check_guest: Callable[[str], Awaitable[None]] | None = None
         """Raises `OperatingError` if a guest without a join secret or a certificate may not call from this address."""
-        """Requests that brokers may make before they are members."""
 
 
 class RpcServer:

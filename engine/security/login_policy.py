@@ -12,7 +12,7 @@ ADMIN_API_REQUIRE_AUTH = "admin_api_require_auth"
 KAFKA_ENABLE_AUTHORIZATION = "kafka_enable_authorization"
 ANONYMOUS_METRICS = "admin_api_anonymous_metrics"
 UNENFORCED_DENY = (
-    "ACLs are not enforced, so a DENY ACL would keep nobody out: name a superuser in superusers,"
+    "ACLs are not enforced, so a DENY ACL would have no effect: name a superuser in superusers,"
     f" and set {KAFKA_ENABLE_AUTHORIZATION} to true"
 )
 

@@ -19,7 +19,7 @@ DESCRIBE_REQUIRED = "DESCRIBE_REQUIRED"
 NO_CREDENTIALS = "NO_CREDENTIALS"
 """The reason of a 401 for a request that had no credentials."""
 NO_ADMINISTRATOR = "NO_ADMINISTRATOR"
-"""The reason of a 401 from a cluster in which nobody could log in to make changes."""
+"""The reason of a 401 from a cluster in which no superuser has a password."""
 BROKER_FENCED = "BROKER_FENCED"
 """The reason, and the error name, of a request that a broker with outdated metadata did not execute."""
 

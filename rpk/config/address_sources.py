@@ -13,7 +13,7 @@ from rpk.config.settings import ADMIN_PORT, KAFKA_PORT, REGISTRY_PORT, Settings,
 
 
 class Api(NamedTuple):
-    """One API of a cluster. `key` is the setting that has its addresses, and `tls` the prefix of its TLS settings."""
+    """An API of a cluster. `key` names the setting with its addresses. `tls` is the prefix of its TLS settings."""
 
     key: str
     title: str

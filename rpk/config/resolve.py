@@ -50,7 +50,7 @@ def resolve(
             if layer is not None:
                 stored.append(layer)
                 if named and project is not None:
-                    project = project[0], target.beside_named_profile(project[1], layer[1])
+                    project = project[0], target.project_settings_for(project[1], layer[1])
                 profile = selected
                 local_cluster = files.local_cluster(profile, paths.default_local_cluster(environment))
             elif named:

@@ -19,7 +19,7 @@ _TLS_KEYS = ("enabled", "insecure_skip_verify", "ca", "cert", "key")
 _MECHANISM = "sasl.mechanism"
 
 
-def beside_named_profile(project: Mapping[str, str], profile: Mapping[str, str]) -> dict[str, str]:
+def project_settings_for(project: Mapping[str, str], profile: Mapping[str, str]) -> dict[str, str]:
     """Return the settings of a project file that apply if the user names a profile.
 
     The project's connection settings fill the profile's gaps, unless they may describe another cluster.

@@ -58,12 +58,12 @@ def found_in(data):
 
 
 PASSWORD = plant("the superuser's password")
-ADDED_WORDS = {
+ADDED_ARGUMENTS = {
     "topic consume": "--num 1",
     "topic analyze": "--time-range=-1h:end",
     "debug bundle": "--metrics-samples 1",
 }
-"""Words without which a command's first example would not end promptly."""
+"""Arguments without which a command's first example would not end promptly."""
 SERVICES = EXEMPT.keys() - {"topic consume"}
 """Commands that run until they are stopped. They get an unknown flag, and so fail."""
 
@@ -77,13 +77,13 @@ def command_lines():
         if match or leaf.entry.module not in by_module:  # of a command's aliases, the one in its example
             by_module[leaf.entry.module] = path, match
     for path, match in by_module.values():
-        words = shlex.split(f"{(match and match[1]) or ''} {ADDED_WORDS.get(path, '')}")
+        arguments = shlex.split(f"{(match and match[1]) or ''} {ADDED_ARGUMENTS.get(path, '')}")
         if path in SERVICES:
-            words = ["--unknown-flag"]
+            arguments = ["--unknown-flag"]
         elif path not in READ_ONLY | EXEMPT.keys():
-            words = ["--dry-run", *words]
+            arguments = ["--dry-run", *arguments]
         if not path.startswith("__"):
-            yield [*path.split(), *words]
+            yield [*path.split(), *arguments]
 
 
 def secret_lines():
@@ -143,7 +143,7 @@ class Recorder(socketserver.ThreadingTCPServer):
 
 
 class User:
-    """A user with secrets in a profile and in redpanda.yaml. `leaks` lists the places where one was seen."""
+    """A user with secrets in a profile and in redpanda.yaml. `leaks` lists the locations where one was seen."""
 
     def __init__(self, home, broker):
         self.home, self.broker = home, broker
@@ -181,15 +181,15 @@ class User:
         document = {"version": 6, "current_profile": "staging", "profiles": profiles, "cloud_auth": cloud}
         self.write(".config/rpk/rpk.yaml", document)
 
-    def run(self, words, *flags):
-        result = run_rpk_in_environment([*words, "-v", *flags], self.environment, stdin="record\n")
+    def run(self, arguments, *flags):
+        result = run_rpk_in_environment([*arguments, "-v", *flags], self.environment, stdin="record\n")
         self.successes += result.returncode == 0
-        self.search(f"the output of {shlex.join(words)}", result.stdout + result.stderr)
+        self.search(f"the output of {shlex.join(arguments)}", result.stdout + result.stderr)
         return result
 
-    def search(self, place, data):
+    def search(self, location, data):
         if sources := found_in(data):
-            self.leaks.append(f"{place}: {', '.join(sources)}")
+            self.leaks.append(f"{location}: {', '.join(sources)}")
 
     def search_files(self):
         """Search every file that other users may read, and exports, reports and logs whatever their mode."""
@@ -270,9 +270,9 @@ def test_no_command_shows_a_stored_secret(user):
     for line in ("topic create orders", "topic produce orders"):
         assert user.run(line.split()).returncode == 0
     lines = list(command_lines())
-    for words in lines:
+    for arguments in lines:
         for each in OUTPUT_FORMATS:
-            user.run(words, "--format", each, "--timeout", "2s")
+            user.run(arguments, "--format", each, "--timeout", "2s")
     assert user.successes > len(lines) * len(OUTPUT_FORMATS) // 2
     user.assert_no_leak()
 
@@ -298,11 +298,11 @@ def test_no_failing_command_shows_a_flag_or_variable(user):
     names += ["RP_BOOTSTRAP_USER", "RPK_JOIN_TOKEN", "RPK_CONSOLE_TOKEN"]
     user.environment |= {name: plant(name) for name in names}
     flags = [word for key in SECRET_KEYS for word in ("-X", f"{key.name}={plant(f'-X {key.name}')}")]
-    for words in command_lines():
-        user.run(words, "--timeout", "200ms")
-        user.run(words, *flags, "--timeout", "200ms", "--format", "json")
-        user.run(words, f"--password={plant('--password')}", "--timeout", "200ms")
-        user.run(words, *flags, f"--pasword={plant('a misspelled flag')}")
+    for arguments in command_lines():
+        user.run(arguments, "--timeout", "200ms")
+        user.run(arguments, *flags, "--timeout", "200ms", "--format", "json")
+        user.run(arguments, f"--password={plant('--password')}", "--timeout", "200ms")
+        user.run(arguments, *flags, f"--pasword={plant('a misspelled flag')}")
     user.assert_no_leak()
 
 
@@ -314,9 +314,9 @@ def test_no_command_sends_a_stored_password_to_another_plaintext_server(user, re
     else:
         sections = {name: {"addresses": [address]} for name in ("admin_api", "schema_registry")}
         user.write(".rpk.yaml", {"kafka_api": {"brokers": [address]}, **sections})
-    for words in command_lines():
+    for arguments in command_lines():
         start = len(recorder.received)
-        user.run(words, "--timeout", "50ms")
-        user.search(f"the requests of {shlex.join(words)}", b"\n".join(recorder.received[start:]))
+        user.run(arguments, "--timeout", "50ms")
+        user.search(f"the requests of {shlex.join(arguments)}", b"\n".join(recorder.received[start:]))
     assert recorder.received
     user.assert_no_leak()

@@ -216,7 +216,7 @@ class EnforceAcls(Step):
         users = set(access.cluster().security.users()) - set(superusers(config))
         with access.kafka() as client:
             with_acls = {acl.principal for acl in client.acls.describe([EVERY_ACL])}
-        # Superusers beside an explicit false, before this rollout set it: someone turned enforcement off.
+        # If authorization was already false and superusers were set, ACLs had been enforced and then disabled.
         earlier = access.journal.before(GrantSuperuser.name) or {}
         was_turned_off = earlier.get(AUTHORIZATION) is False and bool(superusers(earlier))
         limited = (

@@ -29,7 +29,7 @@ def change(broker, **values):
     urllib.request.urlopen(request, timeout=30).close()
 
 
-def test_production_mode_resets_only_what_development_mode_chose(tmp_path):
+def test_production_mode_resets_only_the_development_defaults(tmp_path):
     broker = BrokerProcess(
         tmp_path,
         cluster={"auto_create_topics_enabled": True},
