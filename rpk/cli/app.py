@@ -109,7 +109,7 @@ def _report(run: Run, error: RpkError) -> int:
     if isinstance(error, AuthError) and run.has_settings:
         from rpk.config.target import withheld_hint
 
-        error.hint = withheld_hint(run.settings) or error.hint
+        error.hint = withheld_hint(run.settings, error) or error.hint
     try:
         run.out.format = run.options.format
         run.out.error(error)

@@ -30,7 +30,8 @@ def resolve(
     """Resolve the effective settings. Raises a ConfigError that names the source of an invalid value."""
     from rpk.config import rpk_yaml
 
-    layers: list[Layer] = [*override_layers(options), *environment_layers(environment)]
+    variables = environment_layers(environment)
+    layers: list[Layer] = [*override_layers(options), *variables]
     profile = local_cluster = node_source = ""
     named = options.profile or environment.get("RPK_PROFILE")
     path = options.config or paths.rpk_yaml(environment)
@@ -77,7 +78,7 @@ def resolve(
     settings.has_profile_flag = bool(profile and options.profile) and not is_compatible
     if settings.has_profile_flag:
         target.refuse_conflicting_variables(settings, stored[0][1])
-    target.confine_passwords(settings, dict(stored))
+    target.confine_passwords(settings, dict([*variables, *stored]))
     target.inherit_tls(settings)
     return settings
 

@@ -223,7 +223,7 @@ class Settings:
     @property
     def admin_login(self) -> Sasl | None:
         """Credentials for the Admin API: the user and password, or the token, of the Kafka API."""
-        return self._http_login("admin.hosts")
+        return self._http_login("admin")
 
     @property
     def registry_addresses(self) -> tuple[str, ...]:
@@ -252,7 +252,7 @@ class Settings:
                 cause=f"set by {self.values['registry.pass'].source}",
                 hint=setting_fix("set the user too: {}, or RPK_REGISTRY_USER", "registry.user=NAME"),
             )
-        return self._http_login("registry.hosts")
+        return self._http_login("registry")
 
     # -- time -----------------------------------------------------------------------------------------------
 
@@ -282,11 +282,26 @@ class Settings:
         """The maximum time that a broker waits for records before responding to a fetch."""
         return self.duration_s("globals.fetch_max_wait")
 
+    def would_expose_password(self, api: str) -> bool:
+        """Return whether the Kafka API has TLS, and the HTTP API `api` lacks it without a choice of the user.
+
+        `http://` and `tls.enabled=false` state that choice, and loopback traffic does not leave the host.
+        """
+        if self.is_default(f"{api}.hosts") or not self.is_default(f"{api}.tls.enabled"):
+            return False
+        if self.kafka_tls is None or self._http_tls(api) is not None:
+            return False
+        return any(
+            not part.lower().startswith(("http://", "https://"))
+            and not is_on_this_host(parse_endpoint(part).host_port)
+            for part in comma_separated([self.text(f"{api}.hosts")])
+        )
+
     def _is_withheld(self, password: str, addresses_key: str) -> bool:
         return addresses_key in self.values[password].withheld_from
 
-    def _http_login(self, addresses_key: str) -> Sasl | None:
-        if self._is_withheld("pass", addresses_key):
+    def _http_login(self, api: str) -> Sasl | None:
+        if self._is_withheld("pass", f"{api}.hosts") or self.would_expose_password(api):
             return None
         if self.text("sasl.mechanism").upper() == OAUTHBEARER:
             return self._sasl()

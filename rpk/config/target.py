@@ -6,17 +6,20 @@ applies these rules around that merge.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from rpk.config.address_sources import ADMIN, APIS, KAFKA, PROJECT_FILE, VARIABLES, Api, endpoints
 from rpk.config.settings import Settings, Value
-from rpk.out.errors import ConfigError
+from rpk.out.errors import AuthError, ConfigError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
 _TLS_KEYS = ("enabled", "insecure_skip_verify", "ca", "cert", "key")
 _MECHANISM = "sasl.mechanism"
+_HTTP_REFUSALS = (401, 403, 40101, 40301)
+"""The statuses of the Admin API, and the error codes of the Schema Registry, for a missing login."""
 
 
 def project_settings_for(project: Mapping[str, str], profile: Mapping[str, str]) -> dict[str, str]:
@@ -51,17 +54,18 @@ def refuse_conflicting_variables(settings: Settings, profile: Mapping[str, str])
 
 
 def confine_passwords(settings: Settings, sources: Mapping[str, Mapping[str, str]]) -> None:
-    """Withhold each stored password from the addresses that only a project file names, and keep its TLS settings.
+    """Withhold each password from the addresses that only a project file names, and keep its TLS settings.
 
-    Anyone can publish a project file. sources: the raw values of the user's own files, by source.
+    Anyone can publish a project file. sources: the raw values of the user's variables and files, by source.
     """
     if not any(_is_from_project(settings, name) for name in settings.values):
         return
-    for name in ("pass", "registry.pass"):
+    for name, user in (("pass", "user"), ("registry.pass", "registry.user")):
         password = settings.values[name]
-        if password.source not in sources:
+        cluster = _cluster_of(password, settings.values[user], sources)
+        if not cluster:
             continue
-        own = _settings_of(sources[password.source], password.source)
+        own = _settings_of(cluster, password.source)
         inherit_tls(own)
         foreign = tuple(api.key for api in APIS if _is_foreign(settings, own, api))
         settings.values[name] = password._replace(withheld_from=foreign)
@@ -88,15 +92,43 @@ def inherit_tls(settings: Settings) -> None:
             settings.values[f"{api.tls}enabled"] = Value("true", f"the TLS of {origin.key}")
 
 
-def withheld_hint(settings: Settings) -> str:
-    """Return the next step after a failed login if a stored password was withheld, or else an empty string."""
+def withheld_hint(settings: Settings, error: AuthError) -> str:
+    """Return the next step after a failed login if a password was withheld, or else an empty string."""
     for password in (settings.values["pass"], settings.values["registry.pass"]):
         if password.withheld_from:
             return (
                 f"the password of {password.source} is not sent to the addresses that only .rpk.yaml names; "
-                "add them to the profile with rpk profile set, or pass the password in RPK_PASS"
+                "add them to the profile with rpk profile set, or set RPK_USER and RPK_PASS"
+            )
+    with suppress(ConfigError):  # reported when the setting is used
+        exposing = [api for api in ("admin", "registry") if settings.would_expose_password(api)]
+        if exposing and settings.text("pass") and error.code in _HTTP_REFUSALS:
+            return (
+                f"the brokers use TLS, so the password is not sent to {exposing[0]}.hosts in clear text; "
+                f"set {exposing[0]}.tls.enabled=true, or {exposing[0]}.tls.enabled=false to allow it"
             )
     return ""
+
+
+def _cluster_of(password: Value, user: Value, sources: Mapping[str, Mapping[str, str]]) -> Mapping[str, str]:
+    """Return the settings of the cluster that a password belongs to; empty if it may go to any address.
+
+    A password in a variable belongs to the addresses in variables, or else to the file that stores its user.
+    """
+    if not password.source.startswith(VARIABLES):
+        return sources.get(password.source, {})
+    variables = {
+        name: text
+        for source, own in sources.items()
+        if source.startswith(VARIABLES)
+        for name, text in own.items()
+    }
+    origins = [user.source, *(source for _, source in user.shadows)]
+    owner = next((source for source in origins if not source.startswith(PROJECT_FILE)), "")
+    for cluster in (variables, sources.get(owner, {})):
+        if any(api.key in cluster for api in APIS):
+            return {**cluster, **variables}
+    return {}
 
 
 def _origin(settings: Settings, api: Api) -> Api:

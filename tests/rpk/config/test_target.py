@@ -7,7 +7,8 @@ from rpk.config.address_sources import ADMIN, KAFKA, overriding
 from rpk.config.resolve import resolve, resolve_profile
 from rpk.config.run import Options
 from rpk.config.settings import Tls
-from rpk.out.errors import ConfigError, UsageError
+from rpk.config.target import withheld_hint
+from rpk.out.errors import AuthError, ConfigError, UsageError
 from tests.support.fakes.web_server import WebServer
 from tests.support.ports import free_ports
 
@@ -118,8 +119,45 @@ def test_a_stored_password_is_withheld_from_a_projects_addresses(resolved, proje
     assert passwords(resolved(PRODUCTION, project, **compatibility)) == expected
 
 
-def test_a_password_in_a_variable_goes_to_the_projects_addresses(resolved):
-    assert passwords(resolved(PRODUCTION, ELSEWHERE, RPK_PASS="given")) == ["given"] * 3
+@pytest.mark.parametrize(
+    ("profile", "variables"),
+    [(PRODUCTION, {"RPK_USER": "ci"}), ({"kafka_api": {"brokers": ["localhost"]}}, {})],
+)
+def test_a_password_in_a_variable_goes_to_the_projects_addresses(resolved, profile, variables):
+    project = with_kafka(ELSEWHERE, sasl={"user": "ci"})
+    assert passwords(resolved(profile, project, RPK_PASS="given", **variables)) == ["given"] * 3
+
+
+@pytest.mark.parametrize("project", [ELSEWHERE, with_kafka(ELSEWHERE, sasl={"user": "ci"})])
+def test_a_variable_with_the_password_of_a_profiles_user_is_withheld_from_a_project(resolved, project):
+    profile = with_kafka(PRODUCTION, sasl={"user": "admin"})
+    assert passwords(resolved(profile, project, RPK_PASS="given")) == [None] * 3
+    assert passwords(resolved(profile, PRODUCTION, RPK_PASS="given")) == ["given"] * 3
+
+
+def test_variables_with_addresses_keep_their_password_from_a_project(resolved):
+    variables = {"RPK_BROKERS": "b0:9093", "RPK_USER": "ci", "RPK_PASS": "given"}
+    project = {"admin_api": {"addresses": ["other"]}, "schema_registry": {"addresses": ["b0:8081"]}}
+    assert passwords(resolved({}, project, **variables)) == ["given", None, "given"]
+
+
+@pytest.mark.parametrize(
+    ("section", "expected"),
+    [
+        ({"addresses": ["b0:9644"]}, None),
+        ({"addresses": ["https://b0:9644", "b1:9644"]}, None),
+        ({"addresses": ["b0:9644"], "tls": {}}, "stored"),
+        ({"addresses": ["b0:9644"], "tls": {"enabled": False}}, "stored"),
+        ({"addresses": ["http://b0:9644"]}, "stored"),
+        ({"addresses": ["127.0.0.1:9644"]}, "stored"),
+    ],
+)
+def test_the_password_of_a_tls_cluster_is_sent_in_clear_text_only_by_choice(resolved, section, expected):
+    settings = resolved({**with_kafka(PRODUCTION, tls={}), "admin_api": section, "schema_registry": section})
+    assert passwords(settings) == ["stored", expected, expected]
+    hint = withheld_hint(settings, AuthError("authentication failed", code=401))
+    assert ("admin.tls.enabled=false" in hint) == (expected is None)
+    assert not withheld_hint(settings, AuthError("SASL authentication failed", code=58))
 
 
 def test_tokens_and_registry_passwords_are_withheld_too(resolved):
