@@ -44,12 +44,17 @@ class AdminAccess:
         superusers = self._policy.superusers
         return not self.requires_login(scope) or not superusers or scope.get(USER) in superusers
 
-    def may_describe(self, scope: Scope) -> bool:
-        """Return whether the caller may read the cluster's state, which names every topic, user and client."""
+    def may_describe(self, scope: Scope, topic: str | None = None) -> bool:
+        """Return whether the caller may read the cluster's state, which names every topic, user and client.
+
+        For a request that concerns only `topic`, the permission to describe that topic is enough.
+        """
         if self.is_superuser(scope):
             return True
         permissions = Permissions(self._authorizer, session_of(scope.get(USER), client_host(scope)))
-        return permissions.may(Operation.DESCRIBE, Resource.CLUSTER)
+        return permissions.may(Operation.DESCRIBE, Resource.CLUSTER) or (
+            topic is not None and permissions.may(Operation.DESCRIBE, Resource.TOPIC, topic)
+        )
 
     def lockout_errors(
         self, scope: Scope, upserts: Mapping[str, object], removes: Collection[str]

@@ -46,6 +46,8 @@ FOR_EVERY_USER = frozenset(
     }
 )
 """The reads that need no permission, because they show a user only what concerns it."""
+TOPIC_PARTITIONS = "/v1/cluster/partitions/kafka"
+"""The parent of the paths that list the partitions of one topic."""
 JOIN = "/v1/security/join"
 """New brokers authenticate here with a join token instead of a user."""
 LOG_INTERVAL_S = 60.0
@@ -113,7 +115,9 @@ class Authentication:
         scope[USER] = user
         if is_change and not self._access.is_superuser(scope):
             return error_response(403, "Forbidden (superuser role required)")
-        if scope["path"] not in FOR_EVERY_USER and not self._access.may_describe(scope):
+        parent, _, name = scope["path"].rpartition("/")
+        topic = name if parent == TOPIC_PARTITIONS else None
+        if scope["path"] not in FOR_EVERY_USER and not self._access.may_describe(scope, topic):
             response = error_response(403, "Forbidden (describe permission on the cluster required)")
             response.headers["X-Error-Reason"] = "DESCRIBE_REQUIRED"
             return response

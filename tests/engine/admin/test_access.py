@@ -78,6 +78,16 @@ def test_describe_on_the_cluster_allows_reads_only(closed):
     assert closed.call("DELETE", "/v1/security/users/alice", **BOB)[0] == 403
 
 
+def test_describe_on_a_topic_allows_listing_its_partitions(closed):
+    grant(closed, Resource.TOPIC, "orders", Operation.DESCRIBE, Permission.ALLOW)
+    own = "/v1/cluster/partitions/kafka/orders"
+    status, listed = closed.call("GET", own, **BOB)
+    assert (status, {each["topic"] for each in listed}) == (200, {"orders"})
+    assert closed.call("POST", own, {"disabled": True}, **BOB)[0] == 403
+    for path in ("", "/kafka/payments", "/redpanda/orders"):
+        assert closed.call("GET", f"/v1/cluster/partitions{path}", **BOB)[0] == 403
+
+
 def test_a_property_opens_only_metrics_and_health(closed):
     configure(closed, enable_sasl=True, superusers=["alice"], admin_api_anonymous_metrics=True)
     assert 401 not in {closed.call("GET", path)[0] for path in MONITORING}
