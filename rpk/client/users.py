@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, TypeVar
 
 from rpk.client import admin
+from rpk.client.admin_errors import NO_CREDENTIALS
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.errors import broker_error
 from rpk.client.same_cluster import KAFKA, OtherCluster
@@ -73,7 +74,8 @@ class Users:
                 return client.config.values()
             except RpkError as error:
                 self._run.debug(error.message)
-                return {}
+                # Only the first superuser's password ends the access without a login.
+                return {"superusers": [name]} if error.reason == NO_CREDENTIALS else {}
 
         def by_kafka(client: KafkaClient) -> Mapping[str, Any]:
             if _described(client, name):

@@ -101,7 +101,9 @@ def command(
             f"{profile_file} has the password; send it privately. To use it: "
             f"rpk profile create NAME --from-profile {shlex.quote(os.path.basename(profile_file))}"
         )
-    if acls_enforced(properties) and not superuser and name not in superusers(properties):
+    if name in superusers(properties):
+        run.out.notice(f"{name} is a superuser, to whom no ACL applies")
+    elif acls_enforced(properties) and not superuser:
         _report_acls(run, name)
 
 

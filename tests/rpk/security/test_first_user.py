@@ -25,7 +25,8 @@ def test_a_later_user_can_neither_read_nor_take_over(tmp_path, connect, way):
         rpk = connect(broker)
         if way != "variable":
             flags = ["--superuser"] if way == "flag" else []
-            assert rpk("", "security", "user", "create", "admin", "-p", "admin-1", *flags).status == 0
+            first = rpk("", "security", "user", "create", "admin", "-p", "admin-1", *flags)
+            assert (first.status, "admin is a superuser" in first.stderr) == (0, True)
         assert rpk("", "security", "user", "create", "stranger").status == 4
         assert rpk("admin", "security", "user", "create", "intern", "-p", "intern-1").status == 0
         assert rpk("admin", "topic", "create", "payroll").status == 0
