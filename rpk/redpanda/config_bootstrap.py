@@ -28,7 +28,7 @@ EXAMPLES = (
     ),
     (
         "rpk redpanda config bootstrap --config ./redpanda.yaml",
-        "a single broker at this host's private address, with enable_sasl: true in ./.bootstrap.yaml",
+        "a single broker whose .bootstrap.yaml has enable_sasl: true",
     ),
 )
 OUTPUT = {**DONE_FIELDS, "address": "string", "seeds": "list of strings"}

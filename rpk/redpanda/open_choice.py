@@ -43,7 +43,7 @@ def require_login_or_choice(run: Run, file: NodeFile, address: str) -> None:
     """
     from rpk.redpanda.service_unit import JOIN_TOKEN_VARIABLE  # `start` loads this module, and not the tuners
 
-    if not serves_other_hosts(file) or open_start_reason(run, file) or _requires_login(file):
+    if not serves_other_hosts(file) or open_start_reason(run, file) or not (cause := _why_open(file)):
         return
     # A host that is its own seed would create a cluster with its other seeds, whatever that key is.
     if run.environment.get(JOIN_TOKEN_VARIABLE) and not _is_own_seed(file):
@@ -52,6 +52,7 @@ def require_login_or_choice(run: Run, file: NodeFile, address: str) -> None:
     first_properties = os.path.join(os.path.dirname(os.path.abspath(file.path)), ".bootstrap.yaml")
     raise UsageError(
         f"anyone who can reach {address} could read and change all data, because the broker requires no login",
+        cause=cause,
         hint="use rpk cluster bootstrap, which sets up TLS and authentication; or write 'enable_sasl: true' to "
         f"{first_properties} before the first start; or, to join a secured cluster, set {JOIN_TOKEN_VARIABLE}; "
         "or run rpk security enable if the broker already runs. To accept an open broker, add --open",
@@ -63,19 +64,28 @@ def _is_own_seed(file: NodeFile) -> bool:
     return node.advertised_rpc_api in node.seed_servers
 
 
-def _requires_login(file: NodeFile) -> bool:
-    """Return whether the Kafka and Admin APIs require a login: with the stored properties, or at a first start."""
+def _why_open(file: NodeFile) -> str | None:
+    """Return why the Kafka or Admin API requires no login, with the stored properties or at a first start."""
     from engine.config import errors
     from engine.config.first_start import first_start_properties
     from engine.security.login_policy import LoginPolicy
 
     node = load(file)
     cache = str(node.data_directory / "config_cache.yaml")
+    has_started = os.access(cache, os.R_OK)
     try:
-        properties = read_mapping(cache) if os.access(cache, os.R_OK) else first_start_properties(node)
+        properties = read_mapping(cache) if has_started else first_start_properties(node)
     except errors.ConfigError as error:
         raise ConfigError(str(error)) from error
     policy = LoginPolicy(properties or {}, node.kafka_methods)
-    return policy.admin and all(
-        method == "mtls_identity" or policy.kafka_listener(method) for method in node.kafka_methods
-    )
+    if not all(method == "mtls_identity" or policy.kafka_listener(method) for method in node.kafka_methods):
+        cause = "a Kafka listener has authentication_method: none, or enable_sasl is not true"
+    elif not policy.admin:
+        cause = "admin_api_require_auth is false"
+    else:
+        return None
+    if has_started:
+        return (
+            f"{cause}; the broker has run before, so it ignores .bootstrap.yaml: use rpk cluster config set"
+        )
+    return cause

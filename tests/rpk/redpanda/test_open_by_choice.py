@@ -57,6 +57,7 @@ def test_bootstrap_refuses_to_open_a_host(rpk, config, address, node):
     assert done.status == 2
     for way in ("rpk cluster bootstrap", "enable_sasl", "RPK_JOIN_TOKEN", "--open"):
         assert way in done.stderr
+    assert ("admin_api_require_auth is false" in done.stderr) == ("enable_sasl" in node)
     assert address not in config.read_text()
 
 
