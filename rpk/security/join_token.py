@@ -50,9 +50,10 @@ def command(
         addresses = join_addresses(brokers, client.brokers.all())
         if run.settings.admin_tls is None:
             raise OperationFailed(
-                "this cluster is not secured: brokers join without a token",
+                "a join token needs a cluster with TLS",
                 cause="the current profile does not use TLS for the Admin API",
-                hint="run rpk redpanda start --seeds HOST:PORT on the new host, or secure the cluster with rpk security enable",
+                hint="run rpk security enable; or join with rpk redpanda start --seeds HOST:PORT, and if the cluster "
+                "requires logins, with the join secret of docs/broker-authentication.md",
             )
         try:
             response = client.security.create_join_token(valid_s, addresses)
