@@ -1,12 +1,12 @@
 """Request bodies: limited in size, and parsed as JSON whatever their content type, because rpk also sends raw bodies."""
 
-import json
 from typing import TypeVar
 
 import msgspec
 from starlette.requests import Request
 
 from engine.admin.errors import ApiError
+from engine.base.nesting import parse_json
 from engine.http.body import read_body
 
 BODY_BYTES_MAX = 1_048_576
@@ -18,8 +18,8 @@ async def read_json(request: Request) -> object:
     """Return the body's JSON value."""
     received = await read_body(request, BODY_BYTES_MAX)
     try:
-        return json.loads(bytes(received))
-    except (ValueError, RecursionError) as error:
+        return parse_json(received)
+    except ValueError as error:
         raise ApiError(400, f"JSON parse error: {str(error)[:200]}") from None
 
 

@@ -5,6 +5,7 @@ import re
 from collections.abc import Mapping, Sequence
 from copy import deepcopy
 
+from engine.base.nesting import NestedTooDeeply, check_setting_depth
 from engine.config.errors import ConfigError
 from engine.config.yaml_file import parse_yaml
 from engine.config.yaml_values import Plain
@@ -53,6 +54,10 @@ def apply_sets(values: Mapping[str, Plain], sets: Sequence[str]) -> dict[str, Pl
             raise ConfigError(_SOURCE, item[:200], "has no '='", "use section.key=value")
         steps = _path(path_text.strip())
         value = parse_yaml(value_text, file=f"{_SOURCE} {path_text}")
+        try:
+            check_setting_depth(steps, value)
+        except NestedTooDeeply as error:
+            raise ConfigError(_SOURCE, path_text[:200], str(error), "simplify the value") from None
         container: Plain = result
         for step, next_step in itertools.pairwise(steps):
             container = _step_into(container, step, next_step, path_text)

@@ -11,7 +11,7 @@ from engine.config.text_file import decode_text
 from engine.config.yaml_values import LimitExceeded, Limits, Plain, load
 
 FILE_BYTES_MAX = 1_048_576
-LIMITS = Limits(values=40_000, depth=32, allows_tags=True)
+LIMITS = Limits(values=40_000, allows_tags=True)
 
 
 def parse_yaml(text: str, *, file: str) -> Plain:

@@ -10,6 +10,8 @@ from typing import Any, NamedTuple, TypeAlias
 
 import yaml
 
+from engine.base.nesting import DEPTH_MAX
+
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 CHARACTERS_MAX = 32 << 20
 _TAG = "tag:yaml.org,2002:"
@@ -23,46 +25,52 @@ class Limits(NamedTuple):
     """The limits of a document. Keys count as values, and so does every use of an alias, which stops alias bombs."""
 
     values: int
-    depth: int
     allows_tags: bool = False
     """Whether other tags than YAML's own are ignored. An unquoted `!secret` is a tag with an empty value."""
 
 
 class LimitExceeded(yaml.MarkedYAMLError):
-    """A valid document exceeds its `Limits`."""
+    """A valid document exceeds its `Limits` or `DEPTH_MAX`."""
 
 
 def load(text: str, limits: Limits) -> Plain:
     """Parse one document. Raises yaml.YAMLError, or ValueError for text that cannot be encoded."""
     _check_limits(text, limits)
     node = yaml.compose(text, Loader=LOADER)
-    return None if node is None else _value(node, limits.depth)
+    return None if node is None else _value(node)
 
 
 def _check_limits(text: str, limits: Limits) -> None:
     """Measure the expanded document from parser events, without building it."""
     values = characters = 0
-    anchors: dict[str | None, tuple[int, int]] = {}
+    anchors: dict[str | None, tuple[int, int, int]] = {}  # values, characters and levels
     collections: list[tuple[str | None, int, int]] = []
+    deepest = [0]  # the greatest depth so far within the document and each open collection
     for event in yaml.parse(text, Loader=LOADER):
         tag, mark = getattr(event, "tag", None), event.start_mark
         if tag and not limits.allows_tags and not _STANDARD_TAG.fullmatch(tag):
             raise _invalid(f"unknown tag {tag[:80]}; quote the value", mark)
         if isinstance(event, yaml.CollectionStartEvent):
             collections.append((event.anchor, values, characters))
+            anchors.pop(event.anchor, None)
+            deepest.append(len(collections))
             values += 1
         elif isinstance(event, yaml.CollectionEndEvent):
             anchor, values_before, characters_before = collections.pop()
-            anchors[anchor] = values - values_before, characters - characters_before
+            depth = deepest.pop()
+            deepest[-1] = max(deepest[-1], depth)
+            anchors[anchor] = values - values_before, characters - characters_before, depth - len(collections)
         elif isinstance(event, yaml.ScalarEvent | yaml.AliasEvent):
             if isinstance(event, yaml.ScalarEvent):
-                anchors[event.anchor] = 1, len(event.value)
+                anchors[event.anchor] = 1, len(event.value), 0
             elif event.anchor not in anchors:
                 raise _invalid("an alias is undefined or recursive", mark)
-            more_values, more_characters = anchors[event.anchor]
+            more_values, more_characters, levels = anchors[event.anchor]
             values, characters = values + more_values, characters + more_characters
-        if len(collections) > limits.depth:
-            problem = f"the file is nested too deeply, more than {limits.depth} levels"
+            if levels:
+                deepest[-1] = max(deepest[-1], len(collections) + levels)
+        if deepest[-1] > DEPTH_MAX:
+            problem = f"the file is nested too deeply, more than {DEPTH_MAX} levels"
         elif values > limits.values or characters > CHARACTERS_MAX:
             limit = f"{limits.values:,} values" if values > limits.values else f"{CHARACTERS_MAX >> 20} MiB"
             problem = f"the file exceeds {limit} with its aliases expanded"
@@ -75,15 +83,11 @@ def _invalid(problem: str, mark: Any) -> yaml.YAMLError:  # noqa: ANN401 - the M
     return yaml.MarkedYAMLError(problem=problem, problem_mark=mark)
 
 
-def _value(node: yaml.Node, levels: int) -> Plain:
-    if levels < 0:  # possible only through aliases
-        raise LimitExceeded(
-            problem="the file is nested too deeply with its aliases expanded", problem_mark=node.start_mark
-        )
+def _value(node: yaml.Node) -> Plain:
     if isinstance(node, yaml.MappingNode):
-        return _mapping(node, levels)
+        return _mapping(node)
     if isinstance(node, yaml.SequenceNode):
-        return [_value(item, levels - 1) for item in node.value]
+        return [_value(item) for item in node.value]
     if node.tag == f"{_TAG}null":
         return None
     text: str = node.value
@@ -94,13 +98,13 @@ def _value(node: yaml.Node, levels: int) -> Plain:
     return converted if str(converted).lower() == text else text
 
 
-def _mapping(node: yaml.MappingNode, levels: int) -> dict[str, Plain]:
+def _mapping(node: yaml.MappingNode) -> dict[str, Plain]:
     merged: dict[str, Plain] = {}
     own: dict[str, Plain] = {}
     for key, value_node in node.value:
         if not isinstance(key, yaml.ScalarNode):
             raise _invalid("a key must be a string", key.start_mark)
-        value = _value(value_node, levels - 1)
+        value = _value(value_node)
         sources = value if isinstance(value, list) else [value]
         if key.tag == f"{_TAG}merge" and all(isinstance(each, dict) for each in sources):
             for each in reversed(sources):  # the first mapping takes precedence

@@ -1,11 +1,11 @@
 """Parses and validates the proxy's requests: media types, parameters and bodies."""
 
-import json
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 from starlette.requests import Request
 
+from engine.base.nesting import parse_json
 from engine.config.proxy_config import ProxyClientConfig
 from engine.http.paths import SLASH
 from engine.model.topic_name import topic_name_error
@@ -83,8 +83,8 @@ def _json(request: Request, body: bytes, known: Collection[str]) -> Mapping[str,
     if not body.strip():
         return {}
     try:
-        document = json.loads(body)
-    except (ValueError, RecursionError) as error:
+        document = parse_json(body)
+    except ValueError as error:
         raise ProxyError(INVALID_BODY, f"the body is not JSON: {str(error)[:200]}") from None
     if not isinstance(document, Mapping):
         raise ProxyError(INVALID_BODY, "the body must be a JSON object")

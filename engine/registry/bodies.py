@@ -8,6 +8,7 @@ from typing import NoReturn, TypeVar
 
 from starlette.requests import Request
 
+from engine.base.nesting import NestedTooDeeply, parse_json
 from engine.http.body import BodyRefused, read_body
 from engine.http.paths import SLASH
 from engine.registry import errors
@@ -67,7 +68,9 @@ async def json_body(request: Request) -> object:
     except UnicodeEncodeError:
         message = "the body contains a lone surrogate"
         raise RegistryError(errors.INVALID_BODY, message) from None
-    except (ValueError, RecursionError) as error:
+    except NestedTooDeeply as error:
+        raise RegistryError(errors.INVALID_BODY, f"the body is invalid: {error}") from None
+    except ValueError as error:
         raise RegistryError(errors.INVALID_BODY, f"the body is not JSON: {str(error)[:200]}") from None
     return body
 
@@ -83,7 +86,7 @@ async def _json(request: Request, known: frozenset[str]) -> Mapping[str, object]
 
 
 def _read(text: bytes) -> object:
-    body = json.loads(text, parse_constant=_reject_constant)
+    body = parse_json(text, parse_constant=_reject_constant)
     if b"\\u" in text:
         json.dumps(body, ensure_ascii=False).encode()  # rejects lone surrogates, which cannot be stored
     return body

@@ -12,10 +12,12 @@ is never reused.
 """
 
 import json
+import re
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import NamedTuple, TypeAlias
 
+from engine.base.nesting import NestedTooDeeply, flattened, parse_json
 from engine.registry.model import (
     ID_MAX,
     OPTION_TYPES,
@@ -76,6 +78,14 @@ class DecodedRecord(NamedTuple):
     """Redpanda's ``seq``."""
 
 
+class UnreadableVersion(NamedTuple):
+    """A version whose record is invalid. Producers may have its id, which is None if it cannot be found."""
+
+    subject: str
+    version: int
+    id: int | None
+
+
 class InvalidRecord(ValueError):
     """The record is not a valid registry record. The message is logged, so it never quotes the content."""
 
@@ -83,15 +93,30 @@ class InvalidRecord(ValueError):
 def decode(key: bytes | None, value: bytes | None) -> DecodedRecord | None:
     """Decode a record; return None if it is irrelevant to this registry. Raises `InvalidRecord`."""
     try:
-        key_fields = json.loads(key or b"")
-        value_fields = json.loads(value) if value else None
+        key_fields = parse_json(key or b"")
+        # Earlier releases stored metadata and rules of any depth.
+        value_fields = json.loads(flattened(value)) if value else None
         kind = key_fields["keytype"]
         read = _READERS.get(kind)
         entry = None if read is None else read(key_fields, value_fields)
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise InvalidRecord(_reason(error)) from None
     sequence = key_fields.get("seq")
     return None if entry is None else DecodedRecord(entry, sequence if isinstance(sequence, int) else None)
+
+
+def unreadable_version(key: bytes | None, value: bytes | None) -> UnreadableVersion | None:
+    """Return what identifies the version in a record that `decode` rejects; None if it is no version."""
+    try:
+        fields = parse_json(key or b"")
+        if fields["keytype"] != "SCHEMA" or not value:
+            return None
+        subject, version = plain(_text(fields["subject"])), _number(fields["version"], VERSION_MAX)
+    except (ValueError, KeyError, TypeError):
+        return None
+    # Quotes within strings are escaped, and registries write the id before the metadata.
+    found = re.search(rb'"id"\s*:\s*(\d{1,10})\b', value)
+    return UnreadableVersion(subject, version, int(found[1]) if found and int(found[1]) <= ID_MAX else None)
 
 
 def _reason(error: Exception) -> str:
@@ -100,7 +125,7 @@ def _reason(error: Exception) -> str:
         return str(error)
     if isinstance(error, KeyError):
         return f"it has no {error}"
-    if isinstance(error, json.JSONDecodeError | UnicodeDecodeError | RecursionError):
+    if isinstance(error, json.JSONDecodeError | UnicodeDecodeError | NestedTooDeeply):
         return "its key or value is not JSON"
     return "a field has an unknown value or the wrong type"
 

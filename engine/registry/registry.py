@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple, TypeVar
 
+from engine.base.nesting import NestedTooDeeply, check_depth
 from engine.registry import conditions, errors, reordered
 from engine.registry.checker import CURRENT_CLIENT, Checker, IncompatibleSchema
 from engine.registry.errors import RegistryError, subject_unknown, version_unknown
@@ -131,6 +132,7 @@ class Registry:
             if known is not None:  # re-registering an existing schema is allowed in every mode
                 return Decision(Registration(known.id, known.schema))
             _check_writable(table, subject)
+            _check_nesting(schema)
             if mode is Mode.IMPORT:
                 return _imported(table, subject, schema, fields_first, request)
             if live:
@@ -155,8 +157,7 @@ class Registry:
             number = stored_id or number or table.next_id(context)
             if number > ID_MAX:
                 raise RegistryError(errors.NOT_PERMITTED, "schema ids are exhausted")
-            versions = table.versions(subject)
-            version = versions[-1].version + 1 if versions else 1
+            version = table.next_version(subject)
             for kind in (conditions.INCOMPATIBLE_SCHEMA, conditions.INVALID_SCHEMA, conditions.WRONG_MODE):
                 conditions.clear_subject(kind, subject)
             return Decision(
@@ -259,6 +260,8 @@ class Registry:
         else:
             earlier = [find(table, subject, version)]
         schema, _ = await self._canonical(table, subject, _with_subject_config(table, subject, request))
+        if not any(each.schema.text == schema.text for each in live):
+            _check_nesting(schema)
         earlier = _same_group(
             table, subject, with_metadata(schema, live[-1].schema) if live else schema, earlier
         )
@@ -525,6 +528,15 @@ def _check_writable(table: Table, subject: str | None) -> Mode:
     return mode
 
 
+def _check_nesting(schema: Schema) -> None:
+    """Reject a new schema beyond the depth limit. One that is already stored stays usable."""
+    if schema.type is not SchemaType.PROTOBUF:
+        try:
+            check_depth(schema.text)
+        except NestedTooDeeply as error:
+            raise RegistryError(errors.INVALID_SCHEMA, f"Invalid schema: {error}") from None
+
+
 def _check_unused(table: Table, version: Version) -> None:
     if any(not user.deleted for user in table.referrers(version.subject, version.version)):
         raise RegistryError(
@@ -550,7 +562,7 @@ def _imported(
         raise RegistryError(errors.ID_TAKEN, f"Overwrite new schema with id {number} is not permitted.")
     versions = table.versions(subject)
     version = request.version or next(
-        (each.version for each in versions if each.id == number), versions[-1].version + 1 if versions else 1
+        (each.version for each in versions if each.id == number), table.next_version(subject)
     )
     imported = Version(subject, version, number, schema)
     corrected = reordered.corrected(table, context, number, schema.text) if is_reordered else []

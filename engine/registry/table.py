@@ -35,6 +35,7 @@ from engine.registry.records import (
     mode_key,
     schema_key,
     subject_deleted_key,
+    unreadable_version,
 )
 from engine.wire.records import Record
 
@@ -84,6 +85,8 @@ class Table:
         self._referrers: dict[tuple[str, int], set[tuple[str, int]]] = {}
         self._guids: dict[str, set[tuple[str, int]]] = {}
         """GUID → subjects and versions that have it, in all contexts."""
+        self._unreadable: dict[str, int] = {}
+        """Subject → its highest version with an invalid record, which a new version must not overwrite."""
         self._sequence = -1
 
     # ---- changes
@@ -94,6 +97,7 @@ class Table:
             read = decode(record.key, record.value)
         except InvalidRecord as fault:
             logger.warning("_schemas: the record at offset %d is skipped: %s", record.offset, fault)
+            self._reserve(record)
             return
         if read is None:
             return
@@ -114,6 +118,13 @@ class Table:
         if isinstance(read.entry, Version) and CHANGE_ID_HEADER not in headers:
             context = self._context(context_of(read.entry.subject))
             context.foreign.setdefault(fingerprint(read.entry.schema), {})[read.entry.id] = None
+
+    def _reserve(self, record: Record) -> None:
+        """Keep the id and the version number of an invalid record from being assigned again."""
+        if lost := unreadable_version(record.key, record.value):
+            context = self._context(context_of(lost.subject))
+            context.highest = context.highest + 1 if lost.id is None else max(context.highest, lost.id)
+            self._unreadable[lost.subject] = max(self._unreadable.get(lost.subject, 0), lost.version)
 
     def apply(self, entry: Entry, key: bytes = b"") -> None:
         """Apply a decoded entry; `key` is its record's key."""
@@ -257,6 +268,10 @@ class Table:
         """Return an id that has never been used in the context."""
         state = self._contexts.get(context)
         return 1 if state is None else state.highest + 1
+
+    def next_version(self, subject: str) -> int:
+        """Return the number of the subject's next version."""
+        return max([self._unreadable.get(subject, 0), *self.subjects.get(subject, ())]) + 1
 
     def versions_with_id(self, context: str, number: int) -> list[Version]:
         """Return the versions that have this id, including soft-deleted ones."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import json
 from functools import cached_property
 from itertools import pairwise
@@ -10,13 +9,12 @@ from typing import Any
 
 import jsonschema_rs
 
+from engine.base.nesting import RECORD_DEPTH_MAX, parse_json
 from engine.schemas.cell_types import WHOLE, ColumnTypes
 from engine.schemas.json_text import read_record
 from engine.schemas.json_validators import validator
 from engine.schemas.source import Source
 
-DEPTH_MAX = 1000
-"""Maximum nesting depth of a record. The validator recurses without a limit, and a stack overflow ends the process."""
 _TIME_FORMATS = {"date": "date", "date-time": "timestamp"}
 _NONEMPTY_FORMATS = (*_TIME_FORMATS, "time", "duration", "email", "hostname", "ipv4", "ipv6", "uri", "uuid")
 _VALUE_TYPES = {str: "string", int: "integer", float: "number", bool: "boolean", type(None): "null"}
@@ -43,15 +41,12 @@ class JsonRecords:
 
     def encode(self, text: bytes) -> bytes:
         """Validate a record as strict JSON and against the schema, and return it unchanged. Raises ValueError."""
-        self._validate(_check_depth(read_record(text), text))
+        self._validate(read_record(text))
         return text
 
     def decode(self, data: bytes) -> bytes:
         """Validate a record and return it unchanged. Raises ValueError."""
-        try:
-            self._validate(_check_depth(json.loads(data), data))
-        except RecursionError:
-            raise ValueError("it is nested too deeply") from None
+        self._validate(_parsed(data))
         return data
 
     def display(self, data: bytes, *, bare: bool = False) -> bytes:
@@ -69,9 +64,7 @@ class JsonRecords:
     def read(self, data: bytes) -> bytes:
         """Validate a record for the broker. Errors may be logged, so they quote the schema and never the record."""
         try:
-            self._schema.validate(_check_depth(json.loads(data), data))
-        except RecursionError:
-            raise ValueError("it is nested too deeply") from None
+            self._schema.validate(_parsed(data))
         except jsonschema_rs.ValidationError as error:
             steps = [str(each) for each in error.schema_path]
             fields = [name for before, name in pairwise(steps) if before == "properties"]
@@ -91,16 +84,9 @@ class JsonRecords:
             raise ValueError(f"{path or 'the record'}: {error.message}") from None
 
 
-def _check_depth(value: object, text: bytes) -> object:
-    """Return the value that was parsed from `text`. Raises ValueError if it is deeper than `DEPTH_MAX`."""
-    if len(text) > 2 * DEPTH_MAX:
-        level, depth = [value], 0
-        while level and depth < DEPTH_MAX:
-            # The members of all lists and objects, four times as fast as a loop over them.
-            level, depth = gc.get_referents(*level), depth + 1
-        if any(isinstance(each, list | dict) for each in level):
-            raise ValueError("it is nested too deeply")
-    return value
+def _parsed(data: bytes) -> Any:  # noqa: ANN401 - any JSON value
+    """Parse a record. The validator recurses without a limit, and a stack overflow would end the process."""
+    return parse_json(data, depth_max=RECORD_DEPTH_MAX)
 
 
 def _alternatives(root: object, schema: object) -> list[dict[str, Any]]:

@@ -5,6 +5,7 @@ from collections import Counter
 from decimal import Decimal
 from typing import Any, NoReturn
 
+from engine.base.nesting import RECORD_DEPTH_MAX, check_depth
 from engine.schemas.source import InvalidSchema
 
 
@@ -35,6 +36,7 @@ def read_record(text: bytes, *, exact: bool = False) -> object:
 
     With `exact`, numbers with a fraction or an exponent become `Decimal`s, and NaN and Infinity are allowed.
     """
+    check_depth(text, RECORD_DEPTH_MAX)
     try:
         return (_EXACT if exact else _STRICT).decode(text.decode())
     except json.JSONDecodeError as error:

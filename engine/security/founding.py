@@ -9,6 +9,7 @@ import os
 from uuid import UUID
 
 from engine.base.exit_codes import ExitCode
+from engine.base.nesting import parse_json
 from engine.base.startup import StartFailed
 from engine.security.authority import CertifiedKey
 
@@ -24,7 +25,7 @@ def encode_authority(authority: CertifiedKey) -> str:
 def decode_authority(text: str) -> CertifiedKey:
     """Parse the value of `AUTHORITY_VARIABLE`. Raises `StartFailed`."""
     try:
-        return CertifiedKey(**json.loads(base64.b64decode(text, validate=True)))
+        return CertifiedKey(**parse_json(base64.b64decode(text, validate=True)))
     except (ValueError, TypeError):
         raise _invalid(AUTHORITY_VARIABLE) from None
 

@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from uuid import UUID
 
 from engine.base.errors import OperatingError
+from engine.base.nesting import parse_json
 
 PREFIX = "rpk-join-"
 CHARS_MAX = 32_768
@@ -84,7 +85,7 @@ def decode(text: str) -> JoinToken:
     if not payload or _checksum(payload) != data[-_CHECKSUM_BYTES:]:
         raise InvalidJoinToken("it is corrupt or incomplete")
     try:
-        body = json.loads(payload)
+        body = parse_json(payload)
         return JoinToken(
             cluster=UUID(hex=body["cluster"]),
             node=UUID(hex=body["node"]),
@@ -93,7 +94,7 @@ def decode(text: str) -> JoinToken:
             addresses=tuple(str(address) for address in body["addresses"]),
             authority=base64.b64decode(body["authority"]),
         )
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise InvalidJoinToken("it was created by a newer release") from error
 
 

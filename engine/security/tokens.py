@@ -4,13 +4,13 @@ These functions block, so call them in a thread; importing `jwt` alone takes 0.3
 (tokens), RFC 7517 (keys), OpenID Connect Discovery 1.0.
 """
 
-import json
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from engine.base.errors import OperatingError
+from engine.base.nesting import check_depth, parse_json
 from engine.config.principal_mapping import PrincipalMapping, claim_at, path_text
 from engine.config.url_credentials import mask_text
 from engine.security.errors import LoginFailed
@@ -122,8 +122,8 @@ def _fetch_json(url: str) -> dict[str, Any]:
                 text += part
                 if len(text) > DOCUMENT_BYTES_MAX or time.monotonic() > deadline:
                     raise ProviderError(f"{url} exceeded the response size or time limit")
-        document = json.loads(text)
-    except (OSError, ValueError, RecursionError, http.client.HTTPException) as error:
+        document = parse_json(text)
+    except (OSError, ValueError, http.client.HTTPException) as error:
         raise ProviderError(f"{url} cannot be read: {error}") from error
     if not isinstance(document, dict):
         raise ProviderError(f"{url} did not return a JSON object")
@@ -144,6 +144,8 @@ def check_token(text: str, provider: Provider, rules: TokenRules) -> Token:
     import jwt
 
     try:
+        for part in text.split(".", 2)[:2]:  # the header and the claims
+            check_depth(jwt.utils.base64url_decode(part))
         header = jwt.get_unverified_header(text)
         key_id = header.get("kid")
         key = provider.keys.get(key_id) or provider.keys.get(None)

@@ -261,7 +261,7 @@ class AdminClient:
         """Send a request to `address`, or to the first address that responds. Return the decoded body, or
         None if empty.
         """
-        import json
+        from engine.base.nesting import parse_json
 
         is_dry = self.dry_run and method != "GET" and not (query or {}).get("dry_run")
         if is_dry:
@@ -277,7 +277,7 @@ class AdminClient:
         if not data.strip():
             return None
         try:
-            response, problem = json.loads(data), ""
+            response, problem = parse_json(data), ""
         except ValueError:
             response, problem = None, "not JSON"
         if not problem and method == "GET" and not _is_expected(path, response):
@@ -400,13 +400,13 @@ class AdminClient:
 
     def _add_superuser_hint(self, error: RpkError, address: str, user: str) -> None:
         """Add the rejected user to the error, with the command that makes it a superuser."""
-        import json
+        from engine.base.nesting import parse_json
 
         error.cause = f"{error.cause}: User:{user} is not a superuser"
         path = "/v1/cluster_config?key=superusers"
         try:
             response = self._exchange(address, "GET", path, None, self._dial_timeout_s)
-            names = json.loads(response.body)["superusers"]
+            names = parse_json(response.body)["superusers"]
         except (RpkError, ValueError, KeyError, TypeError):
             return
         error.hint = f"rpk cluster config set superusers '[{', '.join([*map(str, names), user])}]'"

@@ -296,8 +296,10 @@ def _list_hint(message: str) -> str | None:
 def _message(data: bytes) -> str:
     import json
 
+    from engine.base.nesting import parse_json
+
     try:
-        body = json.loads(data)
+        body = parse_json(data)
     except ValueError:
         return data[:200].decode("utf-8", "replace").strip()
     if isinstance(body, dict):

@@ -304,7 +304,7 @@ class RegistryClient:
         read_only: bool,
         allow_untrusted: bool = True,
     ) -> Json:
-        import json
+        from engine.base.nesting import DEPTH_MAX, parse_json
 
         headers = {"Accept": f"{CONTENT_TYPE}, application/json"}
         if data is not None:
@@ -334,7 +334,8 @@ class RegistryClient:
             raise add_proxy_to_error(error, failure.proxy) from failure
         address, text = self._api.name_of(address, http_response.request.target), http_response.body
         try:
-            decoded = json.loads(text) if text.strip() else None
+            # A list adds one level to the versions that were registered.
+            decoded = parse_json(text, depth_max=DEPTH_MAX + 1) if text.strip() else None
         except ValueError:
             decoded = _NOT_JSON
         if http_response.status >= 300:

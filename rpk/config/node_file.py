@@ -91,7 +91,13 @@ class NodeFile:
         """Set the value at a dotted path, creating missing parents. Raises UsageError if the path conflicts
         with the file's structure.
         """
+        from engine.base.nesting import NestedTooDeeply, check_setting_depth
+
         path = steps(key)
+        try:
+            check_setting_depth(path, value)
+        except NestedTooDeeply as error:
+            raise UsageError(f"{key[:200]}: {error}", hint="simplify the value") from None
         if self.get(key) == value and type(self.get(key)) is type(value):
             return
         self._changed = True
@@ -203,7 +209,7 @@ def parse_value(text: str, option_name: str) -> Node:
         message = f"{option_name}: the value is not valid YAML"
         if is_secret_key(_key_of(option_name)):  # the parser's message may quote the value
             raise UsageError(message, hint="put it in YAML quotes, as in \"'VALUE'\"") from None
-        raise UsageError(message, cause=error.cause) from error
+        raise UsageError(message, cause=error.cause or error.message) from error
     return value if text.lstrip().startswith(("'", '"')) else _typed(_key_of(option_name), value)
 
 

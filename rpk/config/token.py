@@ -8,12 +8,13 @@ TOKEN_OWNER = "OWNER-OF-THE-TOKEN"
 
 def claims_of(token: str) -> dict[str, object]:
     """Return the token's claims, or an empty dict if it is malformed."""
-    import json
     from base64 import urlsafe_b64decode
+
+    from engine.base.nesting import parse_json
 
     part = token.split(".")[1] if token.count(".") == 2 else ""
     try:
-        claims = json.loads(urlsafe_b64decode(part + "=" * (-len(part) % 4)))
+        claims = parse_json(urlsafe_b64decode(part + "=" * (-len(part) % 4)))
     except ValueError:
         return {}
     return claims if isinstance(claims, dict) else {}

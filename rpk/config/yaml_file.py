@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
 
 VALUES_MAX = 2_000_000
-DEPTH_MAX = 64
 
 
 def read_mapping(path: str) -> dict[str, Any] | None:
@@ -47,7 +46,7 @@ def check_limits(text: str, path: str) -> None:
 
     from engine.config import yaml_values
 
-    limits = yaml_values.Limits(VALUES_MAX, DEPTH_MAX, allows_tags=True)
+    limits = yaml_values.Limits(VALUES_MAX, allows_tags=True)
     try:
         try:
             yaml_values.load(text, limits)
@@ -90,7 +89,7 @@ def load(text: str) -> object:
     """Parse a document. Raises yaml.YAMLError or ValueError if it is invalid or exceeds a limit."""
     from engine.config import yaml_values
 
-    return yaml_values.load(_join_surrogates(text), yaml_values.Limits(VALUES_MAX, DEPTH_MAX))
+    return yaml_values.load(_join_surrogates(text), yaml_values.Limits(VALUES_MAX))
 
 
 def _compose(text: str) -> Any:  # noqa: ANN401 - a node of any kind

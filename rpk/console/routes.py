@@ -12,6 +12,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from engine.base.nesting import NestedTooDeeply, check_depth
 from rpk import __version__
 from rpk.client.kafka import client as kafka
 from rpk.config.settings import Sasl
@@ -250,8 +251,9 @@ async def _body(request: Request, bytes_max: int) -> bytes:
 
 def _decode(data: bytes, kind: type[T]) -> T:
     try:
+        check_depth(data)
         return msgspec.json.decode(data, type=kind)
-    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+    except (msgspec.MsgspecError, UnicodeError, NestedTooDeeply) as error:
         raise UsageError("the request is invalid", cause=str(error)) from error
 
 

@@ -58,8 +58,10 @@ def _is_json_cluster_file(path: str) -> bool:
         return False
     try:
         document = json.loads((files.read_text(path) or "").removeprefix("\ufeff"))
-    except (ValueError, RecursionError):
+    except ValueError:
         return False
+    except RecursionError:
+        return True  # reading it reports the depth limit
     names = document.keys() if isinstance(document, dict) else set()
     return bool(names - {"properties"}) and names <= set(ClusterFile.__struct_fields__)
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Collection, Sequence
 from itertools import pairwise
 
+from engine.base.nesting import DEPTH_MAX, NestedTooDeeply, parse_json
 from rpk.config.scalars import as_bool, as_text
 from rpk.declarative.state import Schema
 from rpk.out.errors import UsageError
@@ -39,8 +39,8 @@ def check_versions(versions: Sequence[Schema]) -> None:
         if schema.deleted and not schema.id:
             raise UsageError("deleted requires id and version")
         for key, text in (("metadata", schema.metadata), ("rule_set", schema.rule_set)):
-            if text and not _is_json_object(text):
-                raise UsageError(f"{key} is not the text of a JSON object")
+            if text:
+                _check_json_object(key, text)
     for earlier, later in pairwise(versions):
         if later.version and not 0 < earlier.version < later.version:
             raise UsageError(
@@ -49,8 +49,12 @@ def check_versions(versions: Sequence[Schema]) -> None:
             )
 
 
-def _is_json_object(text: str) -> bool:
+def _check_json_object(key: str, text: str) -> None:
     try:
-        return isinstance(json.loads(text), dict)
-    except (ValueError, RecursionError):
-        return False
+        value = parse_json(text, depth_max=DEPTH_MAX - 1)  # the request adds one level
+    except NestedTooDeeply as error:
+        raise UsageError(f"{key} is invalid: {error}") from None
+    except ValueError:
+        value = None
+    if not isinstance(value, dict):
+        raise UsageError(f"{key} is not the text of a JSON object")

@@ -18,6 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from engine.base.nesting import parse_json
 from rpk.config.run import Run
 from rpk.out.errors import ConfigError
 from rpk.system import files, paths
@@ -56,7 +57,7 @@ def load(run: Run, cluster: str) -> Inventory:
     if text is None:
         return Inventory({}, None)
     try:
-        data = json.loads(text)
+        data = parse_json(text)
         return Inventory(
             dict(data["hosts"]),
             data["ssh_config"],

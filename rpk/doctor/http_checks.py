@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import os
 from typing import TYPE_CHECKING
 
+from engine.base.nesting import parse_json
 from rpk.client.admin_errors import BROKER_FENCED, reason_of
 from rpk.client.fan_out import fan_out
 from rpk.client.http.client import start_deadline
@@ -118,7 +118,7 @@ def proxy_problem(address: str, timeout_s: float) -> str:
     if reason_of(response) == BROKER_FENCED:  # the broker's condition has the cause and the fix
         return ""
     try:
-        is_proxy = isinstance(json.loads(response.body)["brokers"], list)
+        is_proxy = isinstance(parse_json(response.body)["brokers"], list)
     except (ValueError, KeyError, TypeError):
         is_proxy = False
     return "" if is_proxy else f"GET /brokers returned HTTP {response.status}: {response.body[:80]!r}"

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import zlib
 from typing import TYPE_CHECKING
 
+from engine.base.nesting import parse_json
 from rpk.client.kafka.configs import TOPIC
 from rpk.client.kafka.protocol import assignor_data
 from rpk.out.errors import RpkError
@@ -54,9 +54,9 @@ class Changelogs:
 def _listed(compressed: bytes) -> set[str] | None:
     """Return the changelogs in Faust's assignor data, which is compressed JSON; None if it is unreadable."""
     try:
-        data = json.loads(zlib.decompressobj().decompress(compressed, _ASSIGNOR_DATA_BYTES_MAX))
+        data = parse_json(zlib.decompressobj().decompress(compressed, _ASSIGNOR_DATA_BYTES_MAX))
         return {topic for topics in data["changelog_distribution"].values() for topic in topics}
-    except (zlib.error, ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except (zlib.error, ValueError, LookupError, TypeError, AttributeError):
         return None
 
 

@@ -11,6 +11,7 @@ from lightkube import ApiError, Client
 from lightkube.resources import apps_v1, core_v1
 from lightkube.types import PatchType
 
+from engine.base.nesting import parse_json
 from engine.controller.tables.versions import SUPPORTED
 from rpk.client import admin
 from rpk.client.restart_probes import sync_delay
@@ -95,7 +96,7 @@ class Brokers:
     def _leaving(self) -> PendingRemoval | None:
         if not (saved := self._annotations.get(f"{PREFIX}leaving")):
             return None
-        ordinal, node_ids = json.loads(saved)
+        ordinal, node_ids = parse_json(saved)
         return PendingRemoval(ordinal, tuple(node_ids))
 
     def _pod(self, pod: Any) -> Pod:  # noqa: ANN401 - the model makes every field optional

@@ -11,6 +11,7 @@ from lightkube.resources.apps_v1 import StatefulSet
 from lightkube.resources.core_v1 import ConfigMap
 from lightkube.types import PatchType
 
+from engine.base.nesting import parse_json
 from engine.config.url_credentials import mask_setting
 from rpk.client import admin
 from rpk.cluster.config.properties import aliases
@@ -68,7 +69,7 @@ class Properties:
         declared, previous = None, self._status
         try:
             if self._managed is None and MANAGED in annotations:
-                self._managed = dict(json.loads(annotations[MANAGED]))
+                self._managed = dict(parse_json(annotations[MANAGED]))
             declared = self._read()
             if declared != self._attempted or self._due_s <= time.monotonic():
                 self._attempted = declared
@@ -98,7 +99,7 @@ class Properties:
             raise UsageError(
                 f"the ConfigMap {self._release} has no {_ENTRY}", hint="use the chart of this image's version"
             )
-        entry = json.loads(data[_ENTRY])
+        entry = parse_json(data[_ENTRY])
         secrets = {
             name: read_secret(self._client, each["name"], each["key"])
             for name, each in (entry.get("secrets") or {}).items()

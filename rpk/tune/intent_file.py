@@ -68,7 +68,10 @@ def write_intent(host: HostWriter, intent: Intent, entries: Sequence[Entry]) -> 
 def _decode(text: str) -> Intent:
     import msgspec
 
+    from engine.base.nesting import check_depth
+
     try:
+        check_depth(text)
         data = msgspec.json.decode(text, type=dict)
         if msgspec.convert(data.get("version"), int) > VERSION:
             raise OperationFailed(

@@ -12,6 +12,7 @@ from engine.admin.errors import ApiError
 from engine.admin.query import flag
 from engine.admin.routing import Routes
 from engine.admin.services.transforms import NewTransform, TransformService, Variable, as_pairs
+from engine.base.nesting import check_depth
 from engine.config.cluster_config import SECRET_SHOWN
 from engine.controller.decisions.commands import ChangeTransform
 from engine.controller.tables.transforms import Transform
@@ -37,6 +38,7 @@ def _split(body: bytearray) -> tuple[NewTransform, bytes]:
     text = bytes(body[:HEAD_BYTES_MAX]).decode("utf-8", "surrogateescape")
     try:
         fields, end = json.JSONDecoder().raw_decode(text, len(text) - len(text.lstrip()))
+        check_depth(text[:end])
     except (ValueError, RecursionError) as error:
         raise ApiError(400, f"JSON parse error: {str(error)[:200]}") from None
     if not isinstance(fields, dict):

@@ -5,7 +5,6 @@ the controller and deletes the file. This grants nothing new: write access to th
 """
 
 import asyncio
-import json
 import logging
 import os
 import stat
@@ -13,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from engine.base.nesting import parse_json
 from engine.base.os_conditions import os_condition, report_os_error
 from engine.base.tasks import BackgroundTask
 from engine.config.list_edits import ListEdit
@@ -98,7 +98,7 @@ def read_request(path: Path) -> tuple[str, ScramCredential] | None:
             raise ValueError("the file is writable by other users")
         data = file.read(BYTES_MAX)
     try:
-        body = json.loads(data)
+        body = parse_json(data)
         user, iterations = body["user"], body["iterations"]
         credential = ScramCredential(
             mechanism=body["mechanism"],
@@ -108,7 +108,7 @@ def read_request(path: Path) -> tuple[str, ScramCredential] | None:
             server_key=bytes.fromhex(body["server_key"]),
         )
         is_valid = credential.mechanism in HASHES and ITERATIONS <= iterations <= ITERATIONS_MAX
-    except (KeyError, TypeError, RecursionError) as error:
+    except (KeyError, TypeError) as error:
         raise ValueError(f"the file is malformed: {error!r}") from error
     if not is_valid or not isinstance(user, str) or user_name_error(user) is not None:
         raise ValueError("the file contains no valid user and credential")

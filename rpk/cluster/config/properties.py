@@ -205,11 +205,11 @@ def _without_masks(client: AdminClient, upserts: Mapping[str, Json]) -> dict[str
 
 def format_rejections(cause: str) -> str:
     """Reformat `HTTP 400: {"property": "text", …}` as `property: text; …`, leaving other messages unchanged."""
-    import json
+    from engine.base.nesting import parse_json
 
     text = cause.removeprefix("HTTP 400: ")
     try:
-        parsed = json.loads(text)
+        parsed = parse_json(text)
     except ValueError:
         return text
     if not isinstance(parsed, dict):

@@ -416,6 +416,11 @@ def test_invalid_cluster_config_changes_are_rejected(api):
         (b"{", "JSON parse error"),
         (b"\xff", "JSON parse error"),
         (b"[" * 100_000, "JSON parse error"),
+        pytest.param(
+            b'{"upsert": {"superusers": %b}, "remove": []}' % (b"[" * 1500 + b"]" * 1500),
+            "JSON parse error: it is nested too deeply, more than 128 levels",
+            id="deep",
+        ),
         (b"[]", "JSON request body does not conform to schema"),
         (b'{"upsert": {}}', "JSON request body does not conform to schema"),
         (b'{"upsert": {}, "remove": [], "x": 1}', "JSON request body does not conform to schema"),

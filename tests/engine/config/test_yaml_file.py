@@ -2,7 +2,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from engine.base.nesting import DEPTH_MAX
 from engine.config.errors import ConfigError
+from engine.config.overrides import apply_sets
 from engine.config.yaml_file import FILE_BYTES_MAX, parse_yaml, read_yaml_mapping
 
 
@@ -61,3 +63,22 @@ def test_unreadable_or_invalid_files_raise_config_error(tmp_path):
     empty = tmp_path / "empty.yaml"
     empty.write_text("")
     assert read_yaml_mapping(empty) == {}
+
+
+@pytest.mark.parametrize("innermost", ["[]", "{}", "[1]"])
+def test_aliases_count_toward_the_depth_limit(innermost):
+    def document(depth):
+        inner, outer = 60, depth - 62
+        return f"a: &a {'[' * inner}{innermost}{']' * inner}\nb: {'[' * outer}*a{']' * outer}"
+
+    assert parse_yaml(document(DEPTH_MAX), file="f")
+    with pytest.raises(ConfigError, match="nested too deeply, more than 128 levels"):
+        parse_yaml(document(DEPTH_MAX + 1), file="f")
+
+
+def test_the_path_of_a_setting_counts_toward_the_depth_limit():
+    path = ".".join("a" * (DEPTH_MAX - 1))
+    assert apply_sets({}, [f"{path}=[]"])
+    for item in (f"{path}=[[]]", ".".join("a" * 5000) + "=1"):
+        with pytest.raises(ConfigError, match="nested too deeply, more than 128 levels"):
+            apply_sets({}, [item])

@@ -79,6 +79,18 @@ def test_invalid_bodies_are_rejected(body):
     assert caught.value.code == 422
 
 
+@pytest.mark.parametrize("side", ["key", "value"])
+def test_the_nesting_of_a_record_is_limited(side):
+    def body(depth):
+        return b'{"records": [{}, {"%b": %b}]}' % (side.encode(), b"[" * depth + b"]" * depth)
+
+    assert len(getattr(parse_records(body(500), Format.JSON, 1, 0)[0][1], side)) == 1000
+    for form in Format:
+        with pytest.raises(ProxyError) as caught:
+            parse_records(body(1001), form, 1, 0)
+        assert caught.value.code == 422
+
+
 def test_batches_respect_the_size_limit():
     records = [NewRecord(None, bytes(size)) for size in (10, 900, 10, 2000, 10)]
     assert [len(batch) for batch in split_batches(records, 1000)] == [1, 1, 1, 1, 1]

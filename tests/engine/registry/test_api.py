@@ -6,6 +6,7 @@ from urllib.request import urlopen
 
 import pytest
 
+from engine.base.nesting import DEPTH_MAX
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.brokers.registry import ask, record
 
@@ -366,6 +367,34 @@ def test_hostile_schemas_get_one_clear_error(call, kind):
     assert call("GET", "/schemas/types")[0] == 200
     cycle = {"schema": '{"$ref": "#/$defs/a", "$defs": {"a": {"$ref": "#/$defs/a"}}}', "schemaType": "JSON"}
     assert code(call("POST", "/subjects/hostile/versions", cycle)) == (422, 42201)
+
+
+@pytest.mark.parametrize("field", ["metadata", "ruleSet"])
+def test_nesting_is_limited_before_anything_is_stored(call, name, field):
+    def body(depth):
+        return {"schema": '"int"', field: {"a": json.loads("[" * (depth - 2) + "]" * (depth - 2))}}
+
+    status, error = call("POST", f"/subjects/{name}/versions", body(DEPTH_MAX + 1))
+    assert status == 422
+    assert "more than 128 levels" in error["message"]
+    assert name not in call("GET", "/subjects")[1]
+    assert call("POST", f"/subjects/{name}/versions", body(DEPTH_MAX))[0] == 200
+    assert call("GET", f"/subjects/{name}/versions/1")[1][field] == body(DEPTH_MAX)[field]
+
+
+@pytest.mark.parametrize(
+    ("kind", "level", "innermost"),
+    [("AVRO", '{"type":"array","items":', '"int"'), ("JSON", '{"items":', "true")],
+)
+def test_the_nesting_of_a_schema_is_limited(call, name, kind, level, innermost):
+    def body(depth):
+        return {"schemaType": kind, "schema": level * depth + innermost + "}" * depth}
+
+    for path in (f"/subjects/{name}/versions", f"/compatibility/subjects/{name}/versions"):
+        status, error = call("POST", path, body(DEPTH_MAX + 1))
+        assert (status, error.get("error_code")) == (422, 42201)
+        assert "more than 128 levels" in error["message"]
+    assert call("POST", f"/subjects/{name}/versions", body(DEPTH_MAX))[0] == 200
 
 
 def test_large_enum_is_accepted(call, name):

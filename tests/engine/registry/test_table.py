@@ -2,6 +2,9 @@
 
 import json
 
+import pytest
+
+from engine.base.nesting import DEPTH_MAX, check_depth
 from engine.registry.model import (
     Level,
     Mode,
@@ -177,3 +180,36 @@ def test_empty_value_is_a_tombstone_as_in_karapace():
             table.replay(Record(0, 0, json.dumps(key).encode(), packed))
     assert (table.subjects, table.level("a"), table.mode("a")) == ({}, Level.BACKWARD, Mode.READWRITE)
     assert table.next_id(".") == 2
+
+
+def stored(table, subject, value, offset=0):
+    key = json.dumps({"keytype": "SCHEMA", "subject": subject, "version": 3}).encode()
+    table.replay(Record(offset, 0, key, value))
+
+
+@pytest.mark.parametrize("depth", [DEPTH_MAX - 2, 2000, 400_000])
+def test_a_version_that_was_stored_with_deep_metadata_is_kept(depth):
+    table, deep = Table(), b"[" * depth + b"]" * depth
+    stored(table, "a", b'{"id":5,"metadata":{"properties":{"a":%b,"b":"c"}},"schema":"\\"int\\""}' % deep)
+    (version,) = table.live("a")
+    assert (version.id, version.schema.text, table.next_id(".")) == (5, '"int"', 6)
+    assert version.schema.metadata.replace('"', "").encode() == b"{properties:{a:%b,b:c}}" % deep
+    written = encode(version)
+    check_depth(written.value)
+    assert decode(written.key, written.value).entry == version
+
+
+@pytest.mark.parametrize(
+    ("value", "next_id"),
+    [
+        (b'{"id": 7, "schema": "{}", "schemaType": "XML"}', 8),
+        (b'{"schema": "{\\"id\\": 90}", "id":7, "metadata": {"id": 80, "a": ' + b"[" * 5000, 8),
+        (b"\xff", 3),
+    ],
+    ids=["unknown type", "cut short", "no id"],
+)
+def test_the_id_and_version_of_an_unreadable_record_are_not_reused(value, next_id):
+    table = replayed(schema_record(":.c:other", 1, 1))
+    stored(table, ":.c:a", value, offset=1)
+    assert table.live(":.c:a") == []
+    assert (table.next_id(".c"), table.next_id("."), table.next_version(":.c:a")) == (next_id, 1, 4)

@@ -1,6 +1,7 @@
 """OpenID Connect token validation and the refreshing of the provider's keys."""
 
 import asyncio
+import json
 import ssl
 import subprocess
 import time
@@ -77,6 +78,13 @@ def test_valid_tokens_are_accepted(provider, known):
 def test_invalid_tokens_are_rejected(provider, known, claims, expected):
     with pytest.raises(LoginFailed, match=expected):
         check_token(provider.token(**claims), known, rules(provider))
+
+
+def test_a_deeply_nested_token_is_rejected(provider, known):
+    deep = json.loads("[" * 128 + "]" * 128)
+    for token in (provider.token(extra=deep), provider.token(headers={"kid": "first", "extra": deep})):
+        with pytest.raises(LoginFailed, match="nested too deeply"):
+            check_token(token, known, rules(provider))
 
 
 def test_client_id_is_the_audience_of_a_token_without_aud(provider, known):

@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+import json
 import shlex
 import subprocess
 from contextlib import ExitStack, closing
@@ -68,6 +69,9 @@ def test_bad_requests_get_clear_errors(console):
     for path in (*PATHS, *CHANGING):
         with pytest.raises(Refused, match="the request is invalid"):
             console.call(path, nonsense=1)
+    deep = console.request("query/topics", {"params": {"a": json.loads("[" * 127 + "]" * 127)}})
+    assert deep.status_code == 400
+    assert "nested too deeply" in deep.text
     with pytest.raises(Refused, match="no cluster prod"):
         console.post("query/topics", {"cluster": "prod"})
     assert console.request("query/topics", {"cluster": "x" * (5 << 20)}).status_code == 413

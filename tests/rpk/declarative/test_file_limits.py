@@ -7,8 +7,10 @@ import pytest
 from rpk.config.typed_yaml import Document
 from rpk.declarative import limits
 from rpk.declarative.agent.settings import AgentSettings
+from rpk.declarative.schema_source import check_versions
 from rpk.declarative.source import Source
-from rpk.out.errors import ConfigError
+from rpk.declarative.state import Schema
+from rpk.out.errors import ConfigError, UsageError
 
 NESTED_ALIASES = "properties:\n  superusers:\n  - &l0 [x, x]\n" + "".join(
     f"  - &l{level + 1} [*l{level}, *l{level}]\n" for level in range(22)
@@ -16,7 +18,7 @@ NESTED_ALIASES = "properties:\n  superusers:\n  - &l0 [x, x]\n" + "".join(
 REFUSED = {
     "2,000,000 values": NESTED_ALIASES,
     "32 MiB with its aliases": f"topics: [&a {'x' * 100_000}{', *a' * 400}]",
-    "nested too deeply": "topics: " + "[" * 100 + "]" * 100,
+    "nested too deeply": "topics: " + "[" * 128 + "]" * 128,
     "200,000 objects": f"acls: [{{principal: a, topics: [{'t,' * 500}], operations: [{'read,' * 500}]}}]",
     "a second YAML document": "topics: [a]\n---\ntopics: [b]\n",
     "not valid YAML": "topics: [a",
@@ -64,3 +66,12 @@ def test_login_in_the_agents_url_is_refused(home):
     Path("agent.yaml").write_text("source: {url: 'https://a:b@127.0.0.1/c'}\nallow: {kinds: [topics]}")
     with pytest.raises(ConfigError, match="has a login"):
         AgentSettings("agent.yaml", {})
+
+
+def test_metadata_beyond_the_depth_limit_is_refused():
+    def versions(depth):
+        return [Schema('"int"', "AVRO", (), '{"a":' * depth + "1" + "}" * depth)]
+
+    check_versions(versions(127))
+    with pytest.raises(UsageError, match="metadata is invalid: it is nested too deeply"):
+        check_versions(versions(128))

@@ -52,7 +52,7 @@ def test_reset_admin_times_out_if_the_broker_is_not_running(invoke, home, tmp_pa
     [
         ("{}", 0o600, "malformed"),
         ("nonsense", 0o600, "Expecting value"),
-        ("[" * 4096, 0o600, "malformed|Expecting value"),  # Python 3.14 nests deeper
+        ("[" * 4096, 0o600, "nested too deeply"),
         (json.dumps({**VALID_REQUEST, "user": 5}), 0o600, "no valid user"),
         ("{}", 0o622, "writable by other users"),
     ],
