@@ -7,7 +7,7 @@ from pathlib import Path
 
 from engine.base.exit_codes import ExitCode
 from engine.base.paths import is_directory
-from engine.base.startup import StartFailed
+from engine.base.startup import StartFailed, config_failure, system_failure
 from engine.storage.layout import SHARDS_DIRECTORY
 
 logger = logging.getLogger(__name__)
@@ -50,7 +50,18 @@ def required_count(directory: Path) -> int:
 
 
 def check_no_shard_omitted(directory: Path, count: int) -> None:
-    """Raise `StartFailed` if `directory` holds data of a shard that running `count` shards would omit."""
+    """Raise `StartFailed` if `directory` holds data of a shard that running `count` shards would omit.
+
+    A shard that cannot be listed may hold data.
+    """
+    started = {str(shard_directory(directory, index)) for index in range(count)}
+    # An unreadable `directory` is reported when it is opened.
+    for error in listing_errors(directory) if os.access(directory, os.X_OK) else ():
+        if str(error.filename) not in started:
+            failure = (
+                f"cannot check that --smp {count} includes every shard with data: {system_failure(error)}"
+            )
+            raise config_failure(error, failure)
     last = required_count(directory) - 1
     if last >= count:
         raise StartFailed(

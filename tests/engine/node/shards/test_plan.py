@@ -1,4 +1,6 @@
+import errno
 import json
+import os
 from pathlib import Path
 
 import pytest
@@ -164,3 +166,21 @@ def test_decommissioned_shards_leave_their_resources_and_services_to_the_others(
 def test_decommissioned_host_does_not_start(tmp_path):
     with pytest.raises(StartFailed, match="every shard of this host was decommissioned"):
         plan(stored(tmp_path, 2, decommissioned=(0, 1)), "--smp=2")
+
+
+@pytest.mark.parametrize(("unreadable", "refused"), [("shards/2", [1, 2]), ("shards", [1, 2, 3])])
+def test_a_shard_that_cannot_be_listed_is_not_omitted(tmp_path, monkeypatch, unreadable, refused):
+    shard_directory(tmp_path, 2).mkdir(parents=True)
+    listdir = os.listdir
+
+    def refuse(path):
+        if Path(path) == tmp_path / unreadable:
+            raise PermissionError(errno.EACCES, "Permission denied", str(path))
+        return listdir(path)
+
+    monkeypatch.setattr(os, "listdir", refuse)
+    for count in refused:
+        with pytest.raises(StartFailed, match=f"--smp {count} .*{unreadable}: Permission denied.*chown"):
+            check_no_shard_omitted(tmp_path, count)
+    if 3 not in refused:
+        check_no_shard_omitted(tmp_path, 3)
