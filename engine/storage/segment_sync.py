@@ -49,7 +49,8 @@ def sync_files(log: Log, unsynced: Iterable[Unsynced], *, paced: bool = False) -
         except FileNotFoundError:
             continue
         if paced:
-            log.syncs.run(disk.write_back, file.fd, segment.synced_bytes, size)
+            # A segment that recovery has scanned and not synced has -1.
+            log.syncs.run(disk.write_back, file.fd, max(segment.synced_bytes, 0), size)
         log.syncs.run(disk.sync, file.fd)
 
 

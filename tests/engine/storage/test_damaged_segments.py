@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import os
 from functools import partial
 
 import pytest
@@ -15,6 +16,7 @@ from engine.storage.segment_rewrite import SegmentRewrite
 from engine.wire.batch_header import crc_matches, parse_header
 from engine.wire.records import build_batch
 from tests.engine.storage.helpers import (
+    append_durably,
     open_storage,
 )
 from tests.support.data.files import flip
@@ -242,4 +244,22 @@ async def test_header_corrupted_in_an_open_log_is_detected(tmp_path, at, number)
     log.check_soon(number)
     await until(lambda: log.damage, "damage")
     assert [(damage.start, damage.end) for damage in log.damage] == [(number, number + 1)]
+    await storage.close()
+
+
+async def test_a_segment_cut_short_after_a_clean_stop_is_damaged_and_syncs_normally(tmp_path):
+    config = TopicConfig()
+    storage = await open_storage(tmp_path, topic_config=config)
+    log = storage.create_log(1, TopicPartition("t", 0), config)
+    await append_durably(log, *[bytes(400_000)] * 3)
+    await append(log)
+    await storage.close()
+    (file,) = tmp_path.glob("kafka/t/*/*.log")
+    os.truncate(file, file.stat().st_size - 10)
+    storage = await open_storage(tmp_path, topic_config=config)
+    log = storage.logs[1]
+    assert log.damage
+    await append(log)
+    await storage.checkpointer.run()
+    assert (log.error, log.recovery_offset) == (None, log.end_offset)
     await storage.close()
