@@ -444,7 +444,8 @@ class _Rewriter:
             return False
         if header.producer_id in self._with_records:
             return True
-        if header.next_offset <= self._replicated_below:
+        # The earlier ones go a round before: a replica that joins during a round could copy one, and miss this.
+        if len(latest) == 1 and header.next_offset <= self._replicated_below:
             return False
         self.horizon_ms = min(self.horizon_ms or self._recheck_ms, self._recheck_ms)
         return True

@@ -106,3 +106,20 @@ async def test_an_aborted_transaction_leaves_nothing(cluster):
     await end_writes(cluster)
     await expire(cluster, *NODES)
     assert all(sequences(cluster, node, 7) == [] for node in NODES)
+
+
+@pytest.mark.parametrize("nodes", [(0,), NODES])
+def test_the_last_batch_outlasts_the_earlier_ones_by_a_round(nodes):
+    """A replica that joins during a round could otherwise copy an earlier batch, and then miss the last."""
+
+    async def body(cluster):
+        await cluster.create_topic(nodes, COMPACTED)
+        await overwrite(cluster, 7)
+        await end_writes(cluster)
+        expiry, seen = asyncio.ensure_future(expire(cluster, *nodes)), {}
+        while not expiry.done():
+            seen[tuple(sequences(cluster, 0, 7))] = None
+            await asyncio.sleep(0.01)
+        assert list(seen) == [(2, 3, 4, 5, 6), (6,), ()]
+
+    run_script(body, storage=OFTEN)
