@@ -9,6 +9,7 @@ import fcntl
 import os
 import resource
 import signal
+import struct
 import sys
 import time
 from collections.abc import Callable
@@ -79,6 +80,26 @@ def _sync_file_range() -> Callable[[int, int, int], int]:
     function.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
     write_and_wait = 7
     return lambda *arguments: ctypes.get_errno() if function(*arguments, write_and_wait) else 0
+
+
+def creation_time_ns(path: str) -> int | None:
+    """Return when a file was created, or None if the system does not record that. Raises OSError."""
+    import ctypes  # os.statx needs Python 3.15
+
+    statx = getattr(ctypes.CDLL(None, use_errno=True), "statx", None)
+    if statx is None:
+        return None
+    current_directory, birth_time, birth_time_at = -100, 0x800, 80
+    result = ctypes.create_string_buffer(256)
+    if statx(current_directory, os.fsencode(path), 0, birth_time, result):
+        if (code := ctypes.get_errno()) in (errno.ENOSYS, errno.EPERM):  # a sandbox that predates the call
+            return None
+        raise OSError(code, os.strerror(code), path)
+    (mask,), (seconds, nanoseconds) = (
+        struct.unpack_from("I", result),
+        struct.unpack_from("qI", result, birth_time_at),
+    )
+    return seconds * 10**9 + nanoseconds if mask & birth_time and seconds else None
 
 
 def memory_file(name: str) -> int:

@@ -37,6 +37,9 @@ _ALIASES = {alias: entry.name for entry in CLUSTER_PROPERTIES.values() for alias
 PROPERTY_NAMES = frozenset(CLUSTER_PROPERTIES) | frozenset(_ALIASES)
 """Names and aliases."""
 
+DEFAULT_REPLICATIONS = "default_topic_replications"
+SAFE_REPLICATIONS = 3
+"""The default of that property once the cluster has as many hosts."""
 UNKNOWN_STORED_MAX = 256
 """Maximum number of unknown properties that a cluster stores."""
 SECRET_SHOWN = "[secret]"  # displayed in place of a secret value
@@ -218,6 +221,7 @@ class ClusterConfig:
     def __init__(self, overrides: Mapping[str, object] | None = None, version: int = 0) -> None:
         self.node_id: int | None = None
         """The broker whose `broker_overrides` apply. Set once it is known; takes effect at the next `replace`."""
+        self._hosts = 1
         self._values: dict[str, PropertyValue] = {}
         self.values: Mapping[str, PropertyValue] = MappingProxyType(self._values)
         """Property name → effective typed value, live."""
@@ -254,7 +258,14 @@ class ClusterConfig:
             self._values.setdefault(name, value)
         if self.node_id is not None:
             self._values.update(overrides_of(self.overrides.get(BROKER_OVERRIDES), self.node_id))
+        self.set_hosts(self._hosts)
         self.version = version
+
+    def set_hosts(self, hosts: int) -> None:
+        """Set the number of the cluster's hosts, on which the default replication factor depends."""
+        self._hosts = hosts
+        default = SAFE_REPLICATIONS if hosts >= SAFE_REPLICATIONS else 1
+        self._values[DEFAULT_REPLICATIONS] = self.overrides.get(DEFAULT_REPLICATIONS, default)
 
     @property
     def needs_restart(self) -> bool:

@@ -62,8 +62,8 @@ class Controller(ControllerClient):
         """Called with records that were committed and replayed."""
         self.save_age: Callable[[int], Awaitable[None]] | None = None
         """Makes the age of a current data directory durable, before the cluster records it."""
-        self.on_stale_copy: Callable[[int, Collection[int]], Awaitable[None]] | None = None
-        """Awaited before partitions open if the data directory is a stale copy, with its new age and this broker's log ids."""
+        self.on_copy: Callable[[int | None, Collection[int]], Awaitable[None]] | None = None
+        """Awaited before partitions open if the data directory is a copy, with its new age if it is stale, and this broker's log ids."""
         self.on_leadership: list[Callable[[bool], None]] = []
         """Called when this broker gains (True) or loses (False) controller leadership."""
         log.on_change = self._log_changed
@@ -73,11 +73,11 @@ class Controller(ControllerClient):
         """Whether `start` has succeeded and `close` has not been called."""
         return self._unavailable is None
 
-    async def start(self, registration: RegisterBroker) -> None:
+    async def start(self, registration: RegisterBroker, *, is_copy: bool = False) -> None:
         """Replay the log, register this broker, open its partitions, then take commands.
 
         In a cluster of several brokers this waits for a controller leader, without a deadline. Raises `UnknownRecord`,
-        `RegistrationRefused`, or what the log raises.
+        `RegistrationRefused`, or what the log raises. `is_copy`: whether the storage found that its files are a copy.
         """
         await self._applier.catch_up()
         error = join_error(self.state.features.version, registration.versions)
@@ -98,9 +98,10 @@ class Controller(ControllerClient):
             await self.close()
             raise
         self.node_id = self.route.node_id = NodeId(decision.node_id)
-        if 0 < registration.age < decision.age and self.on_stale_copy is not None:
+        is_stale = 0 < registration.age < decision.age
+        if (is_stale or is_copy) and self.on_copy is not None:
             log_ids = await self._logs_at_registration(registration.host_uuid, decision.age)
-            await self.on_stale_copy(decision.age, log_ids)
+            await self.on_copy(decision.age if is_stale else None, log_ids)
         self._effects = Effects(
             state=self.state, backend=self._backend, node_id=self.node_id, properties=self._properties
         )

@@ -39,7 +39,7 @@ from engine.controller.peers.unsafe_recovery import UnsafeRecovery
 from engine.controller.queries import PeerStatus
 from engine.controller.remote import RemoteController
 from engine.controller.runtime import Controller
-from engine.controller.tables.brokers import BrokerRegistered, BrokerRemoved
+from engine.controller.tables.brokers import BrokerRegistered, BrokerRemoved, count_hosts
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.records import Record
 from engine.controller.tables.snapshot import SnapshotPart
@@ -87,6 +87,7 @@ ALL_REJECTED_TIMEOUT_S = 5.0
 LOST_HOSTS_HINT = (
     "; if they are permanently lost, see docs/disaster-recovery.md#a-majority-of-the-hosts-is-lost"
 )
+COPY_WAITS_FOR = "a controller or all other brokers, because this data directory is a copy"
 PERMANENT_REJECTIONS = frozenset(
     {
         Refusal.VERSION,
@@ -230,7 +231,7 @@ class Cluster:
         controller.leaders.on_leader.append(self._leader_announced)
         partitions.raise_archive_start = self.trims.record
         controller.save_age = self._storage.set_age
-        controller.on_stale_copy = self._on_older_directory_copy
+        controller.on_copy = self._on_directory_copy
         self._metadata_check.on_older_copy = self._distrust_metadata
         self._metadata_check.on_conflict = lambda message: settle(self.expelled, StartFailed(message))
         controller.route.remote = self._remote_controller
@@ -291,7 +292,9 @@ class Cluster:
         self.reconciler.start()
         self.leader_tasks.start()
         command = registration(self._local, self._identity, self._formation.known)
-        starting = asyncio.ensure_future(self.controller.start(replace(command, age=self._storage.age)))
+        starting = asyncio.ensure_future(
+            self.controller.start(replace(command, age=self._storage.age), is_copy=self._storage.lost.is_copy)
+        )
         waiting = asyncio.ensure_future(self._log_missing_brokers())
         refused = asyncio.ensure_future(self._abort_if_rejected())
         failed = asyncio.ensure_future(self._abort_if_log_failed())
@@ -322,6 +325,13 @@ class Cluster:
     def mark_serving(self) -> None:
         """Tell the other brokers that this one accepts Kafka clients, so that they give it work."""
         self._fitness_monitor.mark_serving()
+
+    async def _on_directory_copy(self, recorded_age: int | None, log_ids: Collection[int]) -> None:
+        """Handle a copied data directory. `recorded_age` is None unless the cluster knows that it is outdated."""
+        if recorded_age is not None:
+            await self._on_older_directory_copy(recorded_age, log_ids)
+        if self._storage.lost.is_copy:
+            await self._storage.lost.confirm_copy(set(log_ids).difference(self._storage.logs))
 
     async def _on_older_directory_copy(self, age: int, log_ids: Collection[int]) -> None:
         """Handle a data directory restored from an older copy: its replicas must catch up before they may vote."""
@@ -374,7 +384,8 @@ class Cluster:
             others = await self._formation.metadata_of_others()
             hint = lost_metadata_hint(self.network.identity.node_id, self._storage, others)
             logger.warning(
-                "waiting for a majority of the cluster's brokers; unreachable: %s%s",
+                "waiting for %s; unreachable: %s%s",
+                COPY_WAITS_FOR if self._storage.lost.is_copy else "a majority of the cluster's brokers",
                 "; ".join(missing) or "none",
                 hint or (LOST_HOSTS_HINT if missing else ""),
             )
@@ -423,6 +434,7 @@ class Cluster:
 
     def configure(self) -> None:
         """Apply changed cluster properties."""
+        self._count_hosts()
         self._raft_timing.change_to(RaftTiming.of(self._properties()))
         self.groups.recovery.bytes_per_second = recovery_rate(self._properties(), self._local.shard_count)
 
@@ -528,9 +540,16 @@ class Cluster:
 
     def _on_records(self, records: Sequence[Record]) -> None:
         if any(isinstance(record, (BrokerRegistered, BrokerRemoved, SnapshotPart)) for record in records):
+            self._count_hosts()
             self._tasks.spawn(self._addresses.brokers_changed())
         elif any(isinstance(record, ClusterVersionSet) for record in records):
             self._addresses.save()
+
+    def _count_hosts(self) -> None:
+        """Include founders that have yet to register, or an early topic would get fewer replicas than later ones."""
+        brokers = self.controller.state.brokers
+        expected = set(self._discovered.membership.founders).difference(brokers.by_id, brokers.removed)
+        self._local.cluster_config.set_hosts(count_hosts(brokers.by_id.values()) + len(expected))
 
     # ---- stopping
 

@@ -17,6 +17,7 @@ from engine.model.ids import NodeId
 from engine.raft.catch_up import Recovery
 from engine.raft.codec import CodecError, decode
 from engine.raft.config import TickClock
+from engine.raft.copied_logs import CopiedLogs
 from engine.raft.core import RaftCore
 from engine.raft.dispatch import Dispatcher
 from engine.raft.fitness import Fitness
@@ -96,6 +97,8 @@ class GroupManager:
         self.repair = Repair(self.groups, storage, self.recovery, network, loop)
         self.replacements = Replacements(self)
         self.refill = Refill(self, network)
+        self._copied_logs = CopiedLogs(self, network)
+        self.on_leader_changed.append(self._copied_logs.leader_changed)
         self.copies = PurgeGuard(self.groups, self.replacements, network, loop)
         self.stalls = StallDetector(self, self.recovery)
         self._instability = InstabilityDetector(self)
@@ -136,6 +139,7 @@ class GroupManager:
         await self.recovery.close()
         await self.repair.close()
         await self.refill.close()
+        await self._copied_logs.close()
         await self.copies.close()
         for group in tuple(self.groups.values()):
             await self.close_group(group.group_id)
@@ -195,6 +199,7 @@ class GroupManager:
         self.schedule(group)
         if core.needs_refill:
             self.refill.integrity_changed(group)
+            self._copied_logs.opened(group)
         if log.damage:
             group.update_damaged_from()
             self.repair.add(group)

@@ -156,7 +156,7 @@ def _accepts_log(replica: Replica, request: VoteRequest) -> bool:
     if replica.recovery.withholds_vote(request.sender, (request.last_term, request.last), replica.clock.now):
         return False
     if not replica.counts_for(replica.node):
-        return True
+        return not replica.recovery.is_undecided_copy
     return is_up_to_date(replica, request)
 
 

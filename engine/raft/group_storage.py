@@ -207,9 +207,12 @@ class GroupStorage:
         if integrity is Integrity.UNTRUSTED:
             storage.lost.mark_incomplete(log)
             return
-        self._stored.verified_at = (
-            storage.crashes if log.config.write_caching or log.has_cached_records else None
-        )
+        if integrity is Integrity.UNVERIFIED:  # a copy, whose recovery has counted a crash
+            self._stored.verified_at = storage.crashes - 1
+        elif log.config.write_caching or log.has_cached_records:
+            self._stored.verified_at = storage.crashes
+        else:
+            self._stored.verified_at = None
         self.rewrite()
         storage.lost.mark_complete(log.log_id)
 

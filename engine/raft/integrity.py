@@ -35,6 +35,8 @@ class Event(Enum):
     CAUGHT_UP = "caught up"
     """The mark that the leader wrote for this replica is committed, and durable here."""
     ELECTED = "elected"
+    NO_ORIGINAL_LEFT = "no original left"
+    """The log is a copy, and no other replica has an original, complete log; see `copied_logs`."""
 
 
 TRANSITIONS = {
@@ -45,6 +47,7 @@ TRANSITIONS = {
     (Integrity.UNVERIFIED, Event.ELECTED): Integrity.COMPLETE,
     (Integrity.LEARNING, Event.LOSS_DETECTED): Integrity.UNTRUSTED,
     (Integrity.LEARNING, Event.CAUGHT_UP): Integrity.COMPLETE,
+    (Integrity.UNTRUSTED, Event.NO_ORIGINAL_LEFT): Integrity.UNVERIFIED,
     # Only if no healthy copy exists; see `salvage`.
     (Integrity.UNTRUSTED, Event.ELECTED): Integrity.COMPLETE,
     (Integrity.LEARNING, Event.ELECTED): Integrity.COMPLETE,

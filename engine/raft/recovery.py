@@ -64,7 +64,7 @@ class Recovery:
     | `integrity_changed` | none |
     """
 
-    __slots__ = ("_longest_candidate", "campaigns_from", "stage", "waived_for")
+    __slots__ = ("_longest_candidate", "campaigns_from", "is_undecided_copy", "stage", "waived_for")
 
     def __init__(self) -> None:
         self.stage = Stage.ORDINARY
@@ -72,6 +72,8 @@ class Recovery:
         self.waived_for = NO_NODES
         self.campaigns_from = 0
         """Before this tick the replica votes but does not campaign."""
+        self.is_undecided_copy = False
+        """Whether the log is a copy that may turn out to be the longest, so that it must not vote for another."""
         self._longest_candidate: tuple[tuple[int, Position], int] | None = None
         """The last term and end of the longest log that campaigned lately, and the tick at which it is forgotten."""
 

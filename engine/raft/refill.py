@@ -54,7 +54,7 @@ class Refill:
                 "%s: the log of this replica is restored up to offset %d", log.partition, log.end_offset
             )
             return
-        if integrity is Integrity.UNTRUSTED:
+        if integrity is Integrity.UNTRUSTED and not self._manager.storage.lost.is_copied(log.log_id):
             logger.error(
                 "%s: the log of this replica is lost, up to offset %d; it votes again once the other replicas have "
                 "restored it",

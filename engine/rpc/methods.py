@@ -138,6 +138,8 @@ class Method:
     """List running shards; see `engine.raft.hubs`. Sent from cluster version 23 on."""
     PROBE = OneWay(8, NOTHING)
     """Request an empty Raft frame as a sign of life. Sent from cluster version 23 on."""
+    LOG_ORIGINS = Call(9, integers(tuple), integers(tuple), direct=True)
+    """Get whether the logs of groups are originals; see `engine.raft.copied_logs`. Earlier releases reject it."""
 
     SUBMIT_COMMAND = Call(100, _COMMAND, _COMMAND_RESPONSE)
     """Submit a command to the controller leader."""

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from crc32c import crc32c
 
-from engine.storage.disk import Buffer, Disk
+from engine.storage.disk import Buffer, Disk, FileOrigin
 from engine.storage.errors import CorruptFile, UnsupportedVersion
 
 logger = logging.getLogger(__name__)
@@ -84,6 +84,12 @@ def unsupported_payload_error(name: str, error: Exception) -> UnsupportedVersion
 def replace_file(disk: Disk, path: str, data: bytes, *, private: bool = False) -> None:
     """Replace the file at `path` atomically and durably. With `private`, only its owner can ever read it."""
     replace_files(disk, [path], data, private=private)
+
+
+def prepare_replacement(disk: Disk, path: str) -> FileOrigin:
+    """Create the file that the next `replace_files` moves to `path`, and return its origin."""
+    disk.close(disk.open(path + ".new", create=True))
+    return disk.origin(path + ".new")
 
 
 def replace_files(disk: Disk, paths: Sequence[str], data: bytes, *, private: bool = False) -> None:

@@ -32,6 +32,7 @@ from engine.model.ids import TopicPartition
 from engine.storage import layout
 from engine.storage.checked_file import (
     FileFormat,
+    prepare_replacement,
     read_whole,
     replace_file,
     replace_files,
@@ -39,8 +40,9 @@ from engine.storage.checked_file import (
     unseal,
     unsupported_payload_error,
 )
+from engine.storage.copy_detection import COPY_KEY, FOUND, ORIGIN_KEY, encode_origin, is_copy
 from engine.storage.damage import Damage
-from engine.storage.disk import Disk
+from engine.storage.disk import Disk, FileOrigin
 from engine.storage.errors import CorruptFile
 from engine.storage.key_value import KeyValueTable
 
@@ -234,21 +236,25 @@ def write_checkpoint(
     extra payload keys.
     """
     pairs = ",".join(f'[{log_id},"{row}"]' for log_id, row in key_values)
-    more = "".join(f",{json.dumps(key)}:{json.dumps(value)}" for key, value in (others or {}).items())
+    paths = [f"{directory}/{name}" for name in _COPIES]
+    origin = encode_origin(number, (prepare_replacement(disk, path) for path in paths))
+    others = {**(others or {}), ORIGIN_KEY: origin}
+    more = "".join(f",{json.dumps(key)}:{json.dumps(value)}" for key, value in others.items())
     if lost_logs:
         more += f',"lost_logs":{json.dumps(list(lost_logs.items()))}'
         version = max(version, _LOST_LOGS_VERSION)
     payload = f'{{"number":{number},"wal_floor":{wal_floor},"logs":[{",".join(rows)}],"key_values":[{pairs}]{more}}}'
-    replace_files(disk, [f"{directory}/{name}" for name in _COPIES], seal(MAGIC, version, payload.encode()))
+    replace_files(disk, paths, seal(MAGIC, version, payload.encode()))
 
 
 def read_checkpoint(disk: Disk, directory: str) -> Checkpoint | None:
     """Return the newest intact copy of the checkpoint, or None if there is none.
 
     Raises `CorruptFile` when every copy found is damaged, `UnsupportedVersion` for one that is intact and not
-    understood.
+    understood. If the files are not those that were written, `others` records that the directory is a copy.
     """
     newest: Checkpoint | None = None
+    files: list[FileOrigin] = []
     damage: list[CorruptFile] = []
     for name in _COPIES:
         try:
@@ -256,8 +262,14 @@ def read_checkpoint(disk: Disk, directory: str) -> Checkpoint | None:
         except CorruptFile as error:
             damage.append(error)
             continue
-        if checkpoint is not None and (newest is None or checkpoint.number > newest.number):
-            newest = checkpoint
+        if checkpoint is None:
+            continue
+        if newest is None or checkpoint.number > newest.number:
+            newest, files = checkpoint, []
+        if checkpoint.number == newest.number:
+            files.append(disk.origin(f"{directory}/{name}"))
+    if newest is not None and is_copy(newest.others, newest.number, files):
+        newest.others[COPY_KEY] = FOUND
     if damage:
         if newest is None:
             raise damage[0]

@@ -67,6 +67,13 @@ class FileStatus(NamedTuple):
     size: int
 
 
+class FileOrigin(NamedTuple):
+    """What distinguishes a file from its copies, also after a reboot."""
+
+    inode: int
+    created_ns: int | None
+
+
 class PlainWrite(Enum):
     """The system calls that are equivalent to `Disk.write_durable`."""
 
@@ -95,6 +102,8 @@ class Disk(Protocol):
     def status(self, file: str | int) -> FileStatus:
         """Return the status of a path or an open handle."""
         ...
+
+    def origin(self, path: str) -> FileOrigin: ...
 
     def read(self, handle: int, length: int, position: int) -> bytes:
         """Up to `length` bytes from `position`; fewer only at the end of the file."""
@@ -216,6 +225,9 @@ class HostDisk:
     def status(self, file: str | int) -> FileStatus:
         stat = os.stat(file)
         return FileStatus((stat.st_dev, stat.st_ino), stat.st_size)
+
+    def origin(self, path: str) -> FileOrigin:
+        return FileOrigin(os.stat(path).st_ino, platform.creation_time_ns(path))
 
     def read(self, handle: int, length: int, position: int) -> bytes:
         """Read `length` bytes, continuing after short reads."""

@@ -45,6 +45,7 @@ RESERVE = "reserve"
 SHARDS_DIRECTORY = "shards"
 LOST_AND_FOUND = "lost+found"
 """The directory at the root of an ext4 file system, which only root can read."""
+CONTROLLER_LOG_ID = 0
 DEFAULT_NAMESPACE = "kafka"
 RESERVED = frozenset(
     {

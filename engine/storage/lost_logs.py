@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from engine.base.conditions import Kind
 from engine.storage import log_end
+from engine.storage.copy_detection import COPIED, COPY_KEY
 from engine.wire.batch_header import HEADER_BYTES, BatchHeader, parse_header
 
 if TYPE_CHECKING:
@@ -105,7 +106,7 @@ class LostLogs:
         self._checkpointer = checkpointer
         self._flusher = flusher
         self.ends = checkpointer.lost_logs
-        """By log id, the offset where the log is known to have ended."""
+        """By log id, the offset where the log is known to have ended, or `COPIED`."""
         self._without_wal = _without_wal(checkpointer.others)
         self.tails = tails
         """The write-ahead log's records of logs whose files were missing at startup. Cleared once all logs are open."""
@@ -114,6 +115,26 @@ class LostLogs:
 
     def __contains__(self, log_id: int) -> bool:
         return log_id in self.ends
+
+    @property
+    def is_copy(self) -> bool:
+        """Whether the data directory is a copy, and the broker has not registered since."""
+        return COPY_KEY in self._checkpointer.others
+
+    async def confirm_copy(self, assigned: Iterable[int]) -> None:
+        """End `is_copy`, and mark the `assigned` logs that the copy lacks as lost. Raises `OSError`, `StorageError`."""
+        self.mark_suspect(assigned)
+        del self._checkpointer.others[COPY_KEY]
+        await self._checkpointer.run()
+
+    def is_copied(self, log_id: int) -> bool:
+        """Return whether the log is lost only because it is a copy."""
+        return self.ends.get(log_id) == COPIED
+
+    def distrust_copy(self, log_id: int) -> None:
+        """Treat a copied log like any other lost one."""
+        if self.is_copied(log_id):
+            self.ends[log_id] = 0
 
     def lacks_wal(self, log_id: int) -> bool:
         """Return whether the log may lack records that only a missing write-ahead log had."""

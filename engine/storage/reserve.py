@@ -52,6 +52,7 @@ class ReservedDisk:
         self.close = disk.close
         self.size = disk.size
         self.status = disk.status
+        self.origin = disk.origin
         self.read = disk.read
         self.open_cached = disk.open_cached
         self.read_cached = disk.read_cached

@@ -8,6 +8,8 @@ Until the controller leader has confirmed its log, a broker therefore queries ea
 | the peer has recorded a later start of this data directory | the log is untrusted, and does not vote |
 | the peer knows of committed entries | no candidate without them gets this broker's vote, itself included |
 | the leader lacks what this broker knows to be committed | the broker stops, with its data unchanged |
+
+A broker whose files are a copy (ADR 73) also waits for the voters that are unreachable.
 """
 
 import asyncio
@@ -144,7 +146,8 @@ class MetadataCheck:
         candidate = self._own_end()
         if isinstance(message, VoteRequest):
             candidate = message.last_term, message.last.offset
-        has_queried_all = self._is_confirmed or self._other_voters() <= self._queried | self._responded
+        unreachable = set() if self._groups.storage.lost.is_copy else self._queried
+        has_queried_all = self._is_confirmed or self._other_voters() <= unreachable | self._responded
         return has_queried_all and candidate >= self._committed
 
     def _query(self, peer: int) -> None:

@@ -49,6 +49,7 @@ Until then an upgrade can be rolled back.
 | 27 | creators and restore points in Iceberg tables, and `without_wal` in checkpoints, which earlier releases ignore | |
 | 28 | `room_bytes` in gossip, and `first_added` in topic snapshots, which earlier releases ignore | |
 | 29 | `epoch_floors` in checkpoints, which earlier releases preserve and ignore | |
+| 30 | `origin` and `copy` in checkpoints, `mode_defaults.json` and the property admin_api_anonymous_metrics, which earlier releases ignore; `LOG_ORIGINS`, which they reject | |
 """
 
 from collections.abc import Iterable
@@ -72,7 +73,7 @@ BASELINE = 14
 """The version of clusters that never recorded one."""
 BASELINE_ONLY = VersionRange(earliest=BASELINE, latest=BASELINE)
 """A release without cluster versions."""
-SUPPORTED = VersionRange(earliest=BASELINE, latest=29)
+SUPPORTED = VersionRange(earliest=BASELINE, latest=30)
 """The versions that this release supports."""
 
 HOST_SHARDS = "host_shards"

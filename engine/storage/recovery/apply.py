@@ -10,6 +10,7 @@ from engine.storage import layout, wal_frame
 from engine.storage.checked_file import replace_file
 from engine.storage.checkpoint import FAILED_AT, Checkpoint, LogState, consume_clean_marker, read_checkpoint
 from engine.storage.compaction import mark_compacted
+from engine.storage.copy_detection import COPIED, COPY_KEY, FOUND, UNCONFIRMED
 from engine.storage.disk import FREE_STEP_BYTES, Disk, error_of, eviction_windows
 from engine.storage.errors import CorruptFile, SyncFailed
 from engine.storage.formats import refuse_newer
@@ -95,6 +96,8 @@ class Recovery:
         lacks_wal = wal_lost if stored is not None else clean_number is None and not wal.headers
         record_missing_wal(checkpoint.others, states if lacks_wal else (), checkpoint.lost_logs)
         checkpoint.lost_logs = lost
+        if checkpoint.others.get(COPY_KEY) == FOUND:
+            self._mark_copied(checkpoint, clean=clean)
         for state in checkpoint.logs.values():
             state.facts.pop(FAILED_AT, None)
         report.clean, report.wal_lost = clean, wal_lost
@@ -102,6 +105,20 @@ class Recovery:
         report.logs = len(logs)
         next_sequence = max(checkpoint.wal_floor >> POSITION_BITS, wal.newest) + 1
         return Recovered(logs, next_sequence, checkpoint, report, self._replayed.tails)
+
+    def _mark_copied(self, checkpoint: Checkpoint, *, clean: bool) -> None:
+        """Mark the partitions of a copy as lost, unless the cluster can tell from its age whether it is outdated.
+
+        After a clean shutdown it can, because a later run must have registered before it opened a partition.
+        """
+        checkpoint.others[COPY_KEY] = UNCONFIRMED
+        state = "stopped broker" if clean else "running or crashed broker"
+        self._report.warnings.append(
+            f"{self._directory} is a copy of the files of a {state}: its replicas vote again once the other "
+            "brokers have confirmed or restored them"
+        )
+        for log_id in () if clean else self._logs.keys() - {layout.CONTROLLER_LOG_ID}:
+            checkpoint.lost_logs.setdefault(log_id, COPIED)
 
     def _read_checkpoint(self) -> Checkpoint | None:
         try:

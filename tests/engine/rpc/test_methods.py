@@ -181,6 +181,7 @@ MESSAGES = {
     Method.KEEP_LEADER: (st.builds(KeepLeader, I64),),
     Method.PULSE: (st.lists(BYTES, min_size=1, max_size=1).map(tuple),),
     Method.PROBE: (NONE,),
+    Method.LOG_ORIGINS: (st.lists(I64).map(tuple), st.lists(I64).map(tuple)),
     Method.PARTITION_OFFSETS: (
         st.lists(I64, max_size=4),
         st.lists(st.builds(PartitionOffsets, I64, I64, I64), max_size=4),

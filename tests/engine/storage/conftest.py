@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from engine.storage.disk import FileStatus, error_of
+from engine.storage.disk import FileOrigin, FileStatus, error_of
 
 
 class PowerCut(OSError):
@@ -18,8 +18,9 @@ class PowerCut(OSError):
 
 
 class _File:
-    def __init__(self, path):
+    def __init__(self, path, created=0):
         self.path = path
+        self.created = created
         self.data = bytearray()  # what a reader sees
         self.synced = bytearray()  # the contents that survive any power cut
         self.writes = []  # (position, bytes) or ("size", n) since the last sync
@@ -82,6 +83,7 @@ class SimulatedDisk:
         self.lock_ = threading.RLock()
         self.handles = {}
         self.next_handle = 100
+        self.files_created = 0
         self.tree = {}  # path -> _File, live
         self.synced_tree = {}  # path -> _File, durable entries
         self.directories = set()
@@ -127,7 +129,7 @@ class SimulatedDisk:
         with self.lock_:
             self.off = True
             after = SimulatedDisk(self.random.randrange(1 << 30))
-            after.directories = set(self.directories)
+            after.directories, after.files_created = set(self.directories), self.files_created
             if kill_only:
                 entries = self.tree
             else:
@@ -140,7 +142,7 @@ class SimulatedDisk:
                     if is_deleted and not lose_all and self.random.random() < 0.5:
                         del entries[path]
             for path, file in entries.items():
-                survivor = _File(path)
+                survivor = _File(path, file.created)
                 if kill_only:
                     survivor.data = bytearray(file.data)
                 else:
@@ -180,7 +182,8 @@ class SimulatedDisk:
                 if not create:
                     raise FileNotFoundError(errno.ENOENT, path)
                 self.step("open")
-                self.tree[path] = _File(path)
+                self.files_created += 1
+                self.tree[path] = _File(path, self.files_created)
             self.next_handle += 1
             self.handles[self.next_handle] = self.tree[path]
             return self.next_handle
@@ -201,6 +204,10 @@ class SimulatedDisk:
             if entry is None:
                 raise FileNotFoundError(errno.ENOENT, file)
             return FileStatus((0, id(entry)), len(entry.data))
+
+    def origin(self, path):
+        self.status(path)
+        return FileOrigin(1, self.tree[path].created)
 
     def read(self, handle, length, position):
         return bytes(self.handles[handle].data[position : position + length])

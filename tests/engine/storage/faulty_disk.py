@@ -12,7 +12,7 @@ CALLS = {
     errno.ENOSPC: _ALLOCATING,
     errno.EMFILE: {"open", "create", "sync_directory", "list_directory", "remove_tree"},
     errno.EROFS: _MODIFYING,
-    errno.EIO: {*_MODIFYING, "read", "size", "status", "list_directory", "free_bytes"},
+    errno.EIO: {*_MODIFYING, "read", "size", "status", "origin", "list_directory", "free_bytes"},
 }
 """The calls that can return each errno. "create" is an `open` of a new file."""
 

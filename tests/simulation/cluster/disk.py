@@ -77,6 +77,13 @@ class HostDisk(SimulatedDisk):
         self.off = was_off
         return copy
 
+    def copy_of_files(self) -> "HostDisk":
+        """Return a `snapshot` whose files were created anew, as by `cp -a`."""
+        copy = self.snapshot()
+        for _, file in sorted(copy.tree.items()):
+            file.created = copy.files_created = copy.files_created + 1
+        return copy
+
     def remove(self, path: str) -> None:
         """Remove a file or directory behind the broker's back."""
         self.tree.pop(path, None)

@@ -31,6 +31,8 @@ class Faults:
         self._world = world
         self.backups: dict[Shard, tuple[int, HostDisk]] = {}
         """Copies of data directories, each with its age."""
+        self.file_copies: dict[Shard, HostDisk] = {}
+        """Copies of the files of data directories, which need no later age to be detected."""
         self.lost_metadata: set[int] = set()
         """Nodes whose controller log is not refilled yet."""
         self._lost_disks: set[int] = set()
@@ -137,14 +139,28 @@ class Faults:
         async def handle(shard: Shard) -> None:
             storage, controller = shard.storage, shard.cluster.controller
             self.backups[shard] = storage.age, shard.disk.snapshot()
-            for history in self._world.histories.values():
-                history.backed_up[shard.node] = {term: [*log] for term, log in history.model.logs.items()}
+            self._note_backup(shard)
             with suppress(OSError):  # a timeout or a full disk, as in the hourly task
                 await storage.set_age(storage.age + BACKUP_AGE_HOURS)
                 async with asyncio.timeout(5):
                     await controller.record_directory_age(storage.age)
 
         return await self._world.admin.request("back up", handle, [shard])
+
+    def copy_files(self, shard: Shard) -> None:
+        """Copy the files of a running, stopped or crashed broker."""
+        self._world.trace(f"the files of {shard} are copied")
+        self.file_copies[shard] = shard.disk.copy_of_files()
+        self._note_backup(shard)
+
+    def _note_backup(self, shard: Shard) -> None:
+        for history in self._world.histories.values():
+            history.backed_up[shard.node] = {term: [*log] for term, log in history.model.logs.items()}
+
+    def move_disk(self, shard: Shard) -> None:
+        """Replace the files of a broker that does not run with a copy, which lacks nothing."""
+        self._world.trace(f"{shard} moves to another disk")
+        shard.disk = shard.disk.copy_of_files()
 
     def restorable(self) -> list[Shard]:
         """Return the shards whose backup the cluster can tell from their current disk (ADR 16).
@@ -165,10 +181,10 @@ class Faults:
         ]
 
     def restore(self, shard: Shard) -> None:
-        """Kill the broker, and replace its disk with the backup."""
+        """Kill the broker, and replace its disk with its copy of the files, or else with the backup."""
         shard.kill()
         self._world.trace(f"{shard} is restored from its backup")
-        shard.disk = self.backups.pop(shard)[1]
+        shard.disk = self.file_copies.pop(shard, None) or self.backups.pop(shard)[1]
         for history in self.held_by(shard):
             # An only replica that lost all trace of its log has reused terms, whose first records now return.
             if history.replica_sets == {(shard.node,)}:

@@ -23,6 +23,7 @@ class History:
         self._world = world
         self.index, self.log_id = metadata.index, metadata.log_id
         self.metadata = metadata
+        self.first_replica_count = len(metadata.replicas)
         self.founders = frozenset(metadata.replicas)
         """The replicas that every assignment since the creation has had."""
         self.replica_sets: set[tuple[int, ...]] = set()

@@ -12,6 +12,7 @@ from tests.simulation.cluster import lost_majority
 from tests.simulation.cluster.faults import SHARED_FILES
 from tests.simulation.cluster.healing import EXPIRY_S, heal_and_check
 from tests.simulation.cluster.history import History
+from tests.simulation.cluster.model import Violation
 from tests.simulation.cluster.shard import Shard
 from tests.simulation.cluster.world import SMALL_FILES, Settings, World
 
@@ -19,6 +20,10 @@ FAULTS_S = 10.0
 PARTITIONS_MAX = 3
 LOST_MAJORITY_SHARE = 0.12
 """The share of seeds that end with the permanent loss of most hosts."""
+MOVED_DISKS_SHARE = 0.15
+"""The share of seeds whose healed cluster moves to other disks."""
+DEFAULT_REPLICAS_SHARE = 0.5
+"""The share of seeds that get three replicas by default, instead of requesting them."""
 POLICIES = ("compact", "delete", "compact,delete")
 KINDS = {
     "kill": (0.5, 3),
@@ -54,6 +59,7 @@ SICK_DISK_KINDS = {
 }
 RETENTION_KINDS = {"retention_change": (0.7, 3), "raise_while_lagging": (0.7, 3)}
 DISK_ERROR_KINDS = {"disk_error": (1.0, 6), "disk_error_at_start": (0.4, 2), "disk_error_in_event": (0.7, 4)}
+COPY_KINDS = {"copied_files": (1.0, 6)}
 DISK_HEAVY_KINDS = (
     "move",
     "recreate",
@@ -68,6 +74,7 @@ FAMILIES = {
     "disks": (0.5, SICK_DISK_KINDS),
     "errors": (0.35, DISK_ERROR_KINDS),
     "retention": (0.3, RETENTION_KINDS),
+    "copies": (0.25, COPY_KINDS),
 }
 """Further kinds, each family for a share of the seeds. Its separate generator leaves the other seeds unchanged."""
 RETENTION_LIMITS = {
@@ -78,7 +85,9 @@ RETENTION_LIMITS = {
 """The low and the high values of each config."""
 WEIGHTS = {
     kind: weight
-    for kind, (_, weight) in (KINDS | SICK_DISK_KINDS | DISK_ERROR_KINDS | RETENTION_KINDS).items()
+    for kind, (_, weight) in (
+        KINDS | SICK_DISK_KINDS | DISK_ERROR_KINDS | RETENTION_KINDS | COPY_KINDS
+    ).items()
 }
 
 
@@ -120,6 +129,8 @@ class SeededRun:
         self._hosts = range(len(world.settings.shards))
         self._loses_majorities = draw.random() < 0.15
         self.loses_most_hosts = random.Random(f"majority {seed}").random() < LOST_MAJORITY_SHARE
+        self._moves_disks = random.Random(f"moved disks {seed}").random() < MOVED_DISKS_SHARE
+        self._uses_default_replicas = random.Random(f"replicas {seed}").random() < DEFAULT_REPLICAS_SHARE
         self._lost_hosts: set[int] = set()
         self._leaving_hosts: set[int] = set()
         self._events: list[asyncio.Task] = []
@@ -151,6 +162,24 @@ class SeededRun:
         if self.loses_most_hosts:
             await self._lose_most_hosts()
         await heal_and_check(world, self._events)
+        if self._moves_disks and not world.gone():
+            await self._move_all_disks()
+            await heal_and_check(world)
+
+    async def _move_all_disks(self) -> None:
+        """Stop or kill every broker, and start them one by one on copies of their files. No operator is needed."""
+        world, draw = self.world, self._random
+        await world.until(
+            lambda: world.faults.forget_refilled() or not world.faults.lost_metadata, "no refill"
+        )
+        clean_share = draw.choice((0.0, 0.5, 1.0))
+        for shard in world.shards:
+            await shard.stop() if draw.random() < clean_share else shard.kill()
+            world.faults.move_disk(shard)
+        for shard in draw.sample(world.shards, len(world.shards)):
+            shard.start()
+            await asyncio.sleep(draw.choice((0.0, 0.3, 4.0)))
+        world.counts["moved disks"] += 1
 
     def _begin(self, kind: str) -> None:
         async def run() -> None:
@@ -185,6 +214,7 @@ class SeededRun:
         """
         world, draw, faults = self.world, self._random, self._faults
         await world.until(lambda: all(event.done() for event in self._events), "no response")
+        faults.file_copies.clear()
         for shard in world.shards:
             shard.disk.steps_left = None
             shard.errors.heal()
@@ -382,11 +412,28 @@ class SeededRun:
     async def older_copy(self, history: History) -> bool:
         restorable = [shard for shard in self._faults.restorable() if self._may_lose_disk(shard)]
         if not restorable or self._random.random() < 0.3:
-            if (shard := self._victim(history)) not in self._faults.backups:
+            if (shard := self._victim(history)) not in {*self._faults.backups, *self._faults.file_copies}:
                 await self._faults.back_up(shard)
             return False
         shard = self._random.choice(restorable)
         self._faults.restore(shard)
+        self._after_outage(shard.start)
+        return True
+
+    async def copied_files(self, history: History) -> bool:
+        """Copy a broker's files, or restore them. Its next start needs a controller or all other voters."""
+        faults = self._faults
+        restorable = [each for each in faults.file_copies if not each.is_gone and self._may_lose_disk(each)]
+        if not restorable or self._random.random() < 0.2:
+            shard = self._victim(history)
+            if shard not in faults.backups and shard.cluster is not None:
+                if self._random.random() < 0.3:
+                    await shard.stop()
+                    self._after_outage(shard.start)
+                faults.copy_files(shard)
+            return False
+        shard = self._random.choice(restorable)
+        faults.restore(shard)
         self._after_outage(shard.start)
         return True
 
@@ -419,9 +466,16 @@ class SeededRun:
             "flush.ms": choice((100, 600_000)),
         }
         partitions = choice((1, 1, 1, 1, 1, 2))
-        return await self._admin.create_topic(
-            configs, partitions=partitions, replication_factor=self._replica_count()
-        )
+        count = self._replica_count()
+        if count != 3 or not self._uses_default_replicas or self._leaving_hosts:
+            return await self._admin.create_topic(configs, partitions=partitions, replication_factor=count)
+        known = set(self.world.histories)
+        if is_created := await self._admin.create_topic(configs, partitions=partitions):
+            for log_id in self.world.histories.keys() - known:
+                if (replicas := self.world.histories[log_id].first_replica_count) != 3:
+                    raise Violation(f"default replicas: log {log_id} was created with {replicas}")
+            self.world.counts["default replicas"] += 1
+        return is_created
 
     async def recreate(self, _history: History) -> bool:
         await self._admin.delete_topic()
