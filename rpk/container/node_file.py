@@ -63,8 +63,6 @@ def write(
         properties = {**secure.PROPERTIES, **properties}
     if cluster.defers_auto_creation:
         properties[AUTO_CREATION] = False
-    if len(cluster.nodes) > 2:  # it must be odd: two replicas have no majority without one of them
-        properties = {"default_topic_replications": 3, **properties}
     document = _applied(document, node_texts)
     import yaml
 

@@ -160,7 +160,7 @@ class Deployment:
         if changes and host.server.config is not None:
             self._run.out.notice(f"{host.server.name}: kept {servers.CONFIG}, and set {', '.join(changes)}")
         if self.plan.creating:
-            host.write_first_properties(first_properties(host.server, len(self.plan.hosts), self._options))
+            host.write_first_properties(first_properties(host.server, self._options))
 
     def _tune(self, host: HostSetup, warn: Callable[[str], object]) -> None:
         if reason := host.tune(warn):

@@ -132,7 +132,7 @@ def make_plan(inspected: Sequence[Server], release: Release, options: Options) -
             _check_seeds(server, addresses, is_new=is_new)
     if is_new:
         for server in others:
-            first_properties(server, len(inspected), options)
+            first_properties(server, options)
     warnings += [warning for server in members for warning in _ignored_flags(server, options)]
     if not is_new and any(server.setting("redpanda.rack") for server in members):
         warnings += [
@@ -229,7 +229,7 @@ def _ignored_flags(member: Server, options: Options) -> list[str]:
     ]
 
 
-def first_properties(server: Server, host_count: int, options: Options) -> str:
+def first_properties(server: Server, options: Options) -> str:
     """Return the .bootstrap.yaml of a new cluster's host: the user's own text, then the properties that it lacks.
 
     Raises OperationFailed if the user's text would weaken authentication.
@@ -245,8 +245,6 @@ def first_properties(server: Server, host_count: int, options: Options) -> str:
                 hint="remove that line, and change the property after the cluster is ready",
             )
     defaults: dict[str, object] = dict(required)
-    if host_count >= REPLICAS:
-        defaults["default_topic_replications"] = REPLICAS
     if options.racks:
         defaults["enable_rack_awareness"] = True
     missing = {name: value for name, value in defaults.items() if name not in own}

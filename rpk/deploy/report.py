@@ -128,10 +128,9 @@ def _changes(deployment: Deployment) -> list[str]:
         for node in deployment.replaced
     ]
     if plan.joining and not deployment.replaced and len(plan.members) < REPLICAS <= len(plan.hosts):
-        lines += [
-            "Topics keep their replication factor; docs/clusters.md explains how to raise it.",
-            f"To give new topics {REPLICAS} replicas: rpk cluster config set default_topic_replications {REPLICAS}",
-        ]
+        lines.append(
+            "Existing topics keep their replication factor; docs/clusters.md explains how to raise it."
+        )
     off = _services_off(plan)
     for key, service in host_config.SERVICES.items():
         section = key.partition(".")[0]

@@ -35,7 +35,8 @@ TOPICS = (
     integer_property(
         "default_topic_replications",
         1,
-        "The default replication factor of a new topic. Must be odd.",
+        "The default replication factor of a new topic. Must be odd. Unless it is set, it is 3 once the"
+        " cluster has three hosts.",
         minimum=1,
         maximum=32_767,
         aliases=("default_topic_replication",),

@@ -5,7 +5,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from engine.config.first_start import read_bootstrap
 from engine.config.node_config import load_node_config
 from rpk.container import node_file
 from rpk.container.cluster import Cluster, Node, Ports
@@ -30,14 +29,6 @@ def test_generated_node_file_is_accepted_by_the_broker(tmp_path):
     assert properties["default_topic_partitions"] == 6
     assert properties["log_segment_ms"] == 600_000
     assert properties["group_min_session_timeout_ms"] < 3000, "clients' test suites have such consumers"
-
-
-@pytest.mark.parametrize(("brokers", "replicas"), [(1, None), (2, None), (3, 3), (4, 3), (5, 3)])
-def test_default_replication_factor_depends_on_cluster_size(tmp_path, brokers, replicas):
-    nodes = tuple(Node(node_id=node_id, ports=PORTS) for node_id in range(brokers))
-    local_cluster = Cluster(directory=str(tmp_path), nodes=nodes, settings=())
-    path = Path(node_file.write(local_cluster, nodes[0]))
-    assert read_bootstrap(path.parent / ".bootstrap.yaml").get("default_topic_replications") == replicas
 
 
 @pytest.mark.parametrize(

@@ -205,21 +205,13 @@ def test_hosts_that_cannot_be_deployed_are_refused(hosts, reason):
 
 def test_bootstrap_properties_keep_existing_values():
     own = "# ours\ndefault_topic_replications: 5\n"
-    text = first_properties(server(first_properties=own), 5, Options(racks={"10.0.0.1": "a"}))
+    text = first_properties(server(first_properties=own), Options(racks={"10.0.0.1": "a"}))
     assert text.startswith(own)
     assert yaml.safe_load(text) == {
         "default_topic_replications": 5, "enable_rack_awareness": True, "enable_sasl": True,
         "admin_api_require_auth": True, "kafka_enable_authorization": True, "superusers": ["admin"],
     }  # fmt: skip
-    assert first_properties(server(first_properties=text), 5, Options(is_open=True)) == own
-
-
-@pytest.mark.parametrize(("hosts", "replicas"), [(1, None), (2, None), (3, 3), (7, 3)])
-def test_three_hosts_get_three_replicas(hosts, replicas):
-    assert (
-        yaml.safe_load(first_properties(server(), hosts, Options())).get("default_topic_replications")
-        == replicas
-    )
+    assert first_properties(server(first_properties=text), Options(is_open=True)) == own
 
 
 def test_only_brokers_whose_address_was_taken_over_are_superseded():

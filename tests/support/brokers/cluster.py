@@ -60,7 +60,7 @@ class ClusterProcesses:
         self._prefix = prefix
         self._environment = environment
         self._joined: dict[int, int] = {}
-        self._cluster = {"default_topic_replications": min(3, count), **(cluster or {})}
+        self._cluster = dict(cluster or {})
         self.brokers = [
             self._create_broker(at, {"node_id": at, "rack": racks[at] if racks else None})
             for at in range(count)

@@ -24,8 +24,7 @@ Sorts the cluster properties. Returns JSON with "values" (not secret), "secrets"
 {{/* The properties of the first start, as plain numbers: the broker reads no units. Takes (list $ VALUES). */}}
 {{- define "rpk.bootstrapYaml" -}}
 {{- $root := first . }}
-{{- $result := dict "enable_sasl" true "admin_api_require_auth" true
-  "default_topic_replications" (ternary 3 1 (ge (int $root.Values.replicas) 3)) }}
+{{- $result := dict "enable_sasl" true "admin_api_require_auth" true }}
 {{- $types := dict }}
 {{- range $type, $names := $root.Files.Get "files/property-types.yaml" | fromYaml }}
 {{- range $names }}{{ $_ := set $types . $type }}{{ end }}
