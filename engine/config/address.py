@@ -9,11 +9,11 @@ UNSPECIFIED = frozenset({"0.0.0.0", "::", "[::]", ""})  # only for comparisons
 AUTHENTICATION_METHODS = ("none", "sasl", "mtls_identity")
 ADDRESS_KEYS = ("address", "port")
 _LISTENER_KEYS = (*ADDRESS_KEYS, "name", "authentication_method")
+TLS_VERSIONS = ("v1.0", "v1.1", "v1.2", "v1.3")
 _PEM_ONLY, _DEFAULT_CIPHERS = "use cert_file and key_file", "the cipher suites are fixed"
 INERT_TLS = {
     "p12_file": _PEM_ONLY,
     "p12_password": _PEM_ONLY,
-    "min_tls_version": "the cluster property tls_min_version applies",
     "tls_v1_2_cipher_suites": _DEFAULT_CIPHERS,
     "tls_v1_3_cipher_suites": _DEFAULT_CIPHERS,
     "enable_renegotiation": "it cannot be set for a listener",
@@ -53,6 +53,8 @@ class TlsConfig:
     truststore_file: str | None
     crl_file: str | None
     require_client_auth: bool
+    min_tls_version: str | None = None
+    """Applies if it is higher than the cluster property `tls_min_version`."""
 
 
 def read_address(section: Section, *, default_port: int | None, port_min: int = 0) -> Address:
@@ -82,15 +84,24 @@ def read_listener(
 
 def read_tls(section: Section) -> TlsConfig:
     section.reject_unknown((*(each.name for each in fields(TlsConfig)), *INERT_TLS))
+    enabled = section.boolean("enabled", default=False)
+    if enabled and section.raw("principal_mapping_rules") not in (None, "", [], "DEFAULT", ["DEFAULT"]):
+        raise section.invalid(
+            "principal_mapping_rules",
+            "is not supported for a listener",
+            "move the rules to the cluster property kafka_mtls_principal_mapping_rules, "
+            "and set the listener's authentication_method to mtls_identity",
+        )
     section.warn_inert(INERT_TLS)
     return TlsConfig(
         name=section.text("name", "") or "",
-        enabled=section.boolean("enabled", default=False),
+        enabled=enabled,
         cert_file=section.text("cert_file", None),
         key_file=section.text("key_file", None),
         truststore_file=section.text("truststore_file", None),
         crl_file=section.text("crl_file", None),
         require_client_auth=section.boolean("require_client_auth", default=False),
+        min_tls_version=section.word("min_tls_version", None, TLS_VERSIONS) if enabled else None,
     )
 
 

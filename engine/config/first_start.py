@@ -8,6 +8,7 @@ from engine.base.paths import exists
 from engine.config.cluster_config import CLUSTER_PROPERTIES, canonical, check_change
 from engine.config.errors import ConfigError
 from engine.config.node_config import NodeConfig
+from engine.config.properties.unsupported import unsupported_errors
 from engine.config.property import PropertyValue
 from engine.config.yaml_file import boolean_of, integer_of, read_yaml_mapping
 
@@ -47,7 +48,7 @@ def read_bootstrap(path: Path) -> dict[str, PropertyValue]:
 
 def _checked(raw: Mapping[str, object], file: str, prefix: str) -> dict[str, PropertyValue]:
     values, _, errors = check_change({name: _typed(name, value) for name, value in raw.items()}, ())
-    for name, message in errors.items():
+    for name, message in (errors | unsupported_errors(values, {})).items():
         raise ConfigError(file, prefix + name, message, "correct or remove it")
     return values
 

@@ -19,6 +19,7 @@ from engine.config.address import (
 )
 from engine.config.errors import ConfigError
 from engine.config.overrides import apply_sets
+from engine.config.properties.unsupported import UNSUPPORTED
 from engine.config.proxy_config import INERT as PROXY_INERT
 from engine.config.proxy_config import PROXY_PORT, ProxyConfig, read_client
 from engine.config.registry_config import AUTHENTICATION_METHODS as REGISTRY_METHODS
@@ -400,7 +401,9 @@ def node_config(
         services=services,
         rpk=rpk.unread() if rpk is not None else {},
         legacy_cluster_properties={
-            name: value for name, value in section.unread().items() if name in cluster_names
+            name: value
+            for name, value in section.unread().items()
+            if name in cluster_names or name in UNSUPPORTED
         },
         warnings=(),
     )

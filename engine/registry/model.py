@@ -86,6 +86,8 @@ class Version(NamedTuple):
 
 NORMALIZE, ALIAS, GROUP = "normalize", "alias", "compatibilityGroup"
 OPTION_TYPES: Mapping[str, type[bool] | type[str]] = {NORMALIZE: bool, ALIAS: str, GROUP: str}
+CONTRACT_OPTIONS = ("defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet")
+"""Configs with which Confluent's registry adds metadata and rules to new schemas. Only a copied `_schemas` has them."""
 Options: TypeAlias = Mapping[str, object]
 """The configs of a subject besides its compatibility level, by their names in the API."""
 

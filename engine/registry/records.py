@@ -19,6 +19,7 @@ from typing import NamedTuple, TypeAlias
 
 from engine.base.nesting import NestedTooDeeply, flattened, parse_json
 from engine.registry.model import (
+    CONTRACT_OPTIONS,
     ID_MAX,
     OPTION_TYPES,
     VERSION_MAX,
@@ -167,6 +168,7 @@ def _subject_deleted(key: Mapping[str, object], value: Mapping[str, object] | No
 def _level(key: Mapping[str, object], value: Mapping[str, object] | None) -> Entry:
     level = None if value is None else value.get("compatibilityLevel")
     options = {name: each for name, each in (value or {}).items() if type(each) is OPTION_TYPES.get(name)}
+    options |= {name: value[name] for name in CONTRACT_OPTIONS if value and value.get(name)}
     return ConfigRecord(_subject_or_none(key), None if level is None else Level(str(level)), options)
 
 

@@ -14,6 +14,7 @@ from engine.registry import conditions, errors, reordered
 from engine.registry.checker import CURRENT_CLIENT, Checker, IncompatibleSchema
 from engine.registry.errors import RegistryError, subject_unknown, version_unknown
 from engine.registry.model import (
+    CONTRACT_OPTIONS,
     DEFAULT_CONTEXT,
     GROUP,
     ID_MAX,
@@ -135,6 +136,7 @@ class Registry:
             _check_nesting(schema)
             if mode is Mode.IMPORT:
                 return _imported(table, subject, schema, fields_first, request)
+            _check_no_contract(table, subject)
             if live:
                 schema = with_metadata(schema, live[-1].schema)
             number = await self._id_of(table, context, schema)
@@ -535,6 +537,17 @@ def _check_nesting(schema: Schema) -> None:
             check_depth(schema.text)
         except NestedTooDeeply as error:
             raise RegistryError(errors.INVALID_SCHEMA, f"Invalid schema: {error}") from None
+
+
+def _check_no_contract(table: Table, subject: str) -> None:
+    """Reject a new schema that would lack the rules of its config, such as one to encrypt a field."""
+    options = table.effective_options(subject)
+    if name := next((each for each in CONTRACT_OPTIONS if each in options), None):
+        raise RegistryError(
+            errors.NOT_PERMITTED,
+            f"The config of subject {subject}, its context or the registry has {name}, which is not supported: "
+            "send the rules and metadata with each schema, then delete that config and set its other fields again",
+        )
 
 
 def _check_unused(table: Table, version: Version) -> None:

@@ -54,7 +54,7 @@ class CertificateFiles:
         self.name = tls.name
         """The listener's name."""
         self._tls = tls
-        self._minimum = minimum
+        self._minimum = max(minimum, tls.min_tls_version or minimum)
         self._advertised = advertised
         self._paths = [
             path for path in (tls.cert_file, tls.key_file, tls.truststore_file, tls.crl_file) if path

@@ -22,6 +22,7 @@ from engine.config.cluster_config import (
 )
 from engine.config.errors import InvalidProperty
 from engine.config.list_edits import ITEM_KEYS, ListEdit, as_whole_values
+from engine.config.properties.unsupported import unsupported_errors
 from engine.config.property import PropertyValue
 from engine.objectstore.directory_check import directory_error
 
@@ -86,6 +87,7 @@ async def set_config(
     edits = [ListEdit(name=name, add=items.add, remove=items.remove) for name, items in change.edit.items()]
     lists, emptied = as_whole_values(edits, config.overrides)  # only to validate the edits
     values, removes, errors = check_change(change.upsert | lists, change.remove + emptied, config.overrides)
+    errors |= unsupported_errors(values, config.overrides)
     if "cluster_id" in values or "cluster_id" in removes:
         errors["cluster_id"] = "the cluster id cannot be changed"
     for name in change.remove:

@@ -406,7 +406,7 @@ TIERED = (
         units="milliseconds",
     ),
     *without_effect(
-        "use rpk cluster storage restore start to restore a cluster",
+        "true is rejected; use rpk cluster storage restore start to restore a cluster",
         off(
             "cloud_storage_attempt_cluster_restore_on_bootstrap",
             "Whether to restore the cluster from the bucket at its first start.",

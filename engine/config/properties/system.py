@@ -3,6 +3,7 @@
 import re
 from importlib.util import find_spec
 
+from engine.config.address import TLS_VERSIONS
 from engine.config.broker_overrides import BROKER_OVERRIDES, overrides_error
 from engine.config.certificate_rules import CertificateRule
 from engine.config.extras import how_to_install
@@ -230,7 +231,7 @@ SECURITY = (
         "tls_min_version",
         "v1.2",
         "The minimum TLS version that listeners accept.",
-        allowed=("v1.0", "v1.1", "v1.2", "v1.3"),
+        allowed=TLS_VERSIONS,
         restart=True,
     ),
     string_property(

@@ -609,13 +609,25 @@ def test_per_broker_status_and_debug_routes(api):
 
 def test_setting_a_property_without_effect_returns_a_notice(api):
     change = {
-        "upsert": {"cloud_storage_attempt_cluster_restore_on_bootstrap": True, "log_retention_ms": 5},
+        "upsert": {"kafka_qdc_enable": True, "log_retention_ms": 5},
         "remove": [],
     }
     _, response = api.call("PUT", "/v1/cluster_config", change)
     assert response["without_effect"] == {
-        "cloud_storage_attempt_cluster_restore_on_bootstrap": "use rpk cluster storage restore start to restore a cluster"
+        "kafka_qdc_enable": "requests are limited by memory, not by queue depth"
     }
+
+
+def test_an_unknown_property_that_promises_to_keep_records_is_refused(api):
+    def put(value):
+        return api.call(
+            "PUT", "/v1/cluster_config", {"upsert": {"min_compaction_lag_ms": value}, "remove": []}
+        )
+
+    status, response = put(60_000)
+    assert status == 400
+    assert "min.compaction.lag.ms" in response["min_compaction_lag_ms"]
+    assert put(0)[0] == 200
 
 
 def test_client_listing_reports_kafka_and_admin_clients(api, monkeypatch):

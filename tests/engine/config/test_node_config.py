@@ -277,3 +277,42 @@ def test_keys_without_effect_are_reported_and_never_prevent_a_start(given, repor
     section = {**MINIMAL["redpanda"], **dict(zip(keys, given, strict=True))}
     flat = node_config({"redpanda": section}, file="f").as_flat()
     assert tuple(flat[key] for key in keys) == reported
+
+
+@pytest.mark.parametrize(
+    ("name", "harmless", "unsafe"),
+    [
+        ("cloud_storage_attempt_cluster_restore_on_bootstrap", "false", "true"),
+        ("audit_log_replication_factor", "3", "5"),
+        ("cloud_storage_credentials_host", "null", "proxy.example"),
+        ("iceberg_default_catalog_namespace", "[redpanda]", "[team]"),
+        ("kafka_connections_max_overrides", "['10.0.0.1:50']", "['10.0.0.1:50', '10.0.0.2:0']"),
+        ("kafka_enable_partition_reassignment", "true", "no"),
+        ("max_compaction_lag_ms", "9223372036854", "1000"),
+        ("min_compaction_lag_ms", "0", "'3600000'"),
+        ("storage_strict_data_init", "false", "yes"),
+    ],
+)
+@pytest.mark.parametrize("file", [".bootstrap.yaml", "redpanda.yaml"])
+def test_a_new_cluster_refuses_a_promise_that_it_would_not_keep(tmp_path, file, name, harmless, unsafe):
+    def first_properties(value):
+        line = f"{name}: {value}"
+        (tmp_path / ".bootstrap.yaml").write_text(line if file == ".bootstrap.yaml" else "")
+        path = tmp_path / "redpanda.yaml"
+        path.write_text(f"redpanda:\n  data_directory: /x\n  {line if file == 'redpanda.yaml' else ''}")
+        return first_start_properties(load_node_config(path, cluster_names=PROPERTY_NAMES))
+
+    assert name in first_properties(harmless)
+    with pytest.raises(ConfigError, match=f"{name}.*not supported"):
+        first_properties(unsafe)
+
+
+def test_principal_mapping_rules_of_a_listener_are_refused():
+    entry = {"enabled": True, "cert_file": "c", "key_file": "k", "require_client_auth": True}
+    for harmless in (
+        {"principal_mapping_rules": "DEFAULT"},
+        {"principal_mapping_rules": "x", "enabled": False},
+    ):
+        assert read(kafka_api_tls=entry | harmless).kafka_api_tls
+    with pytest.raises(ConfigError, match="kafka_mtls_principal_mapping_rules"):
+        read(kafka_api_tls=entry | {"principal_mapping_rules": "RULE:.*CN=([^,]+).*/$1/"})

@@ -1,10 +1,12 @@
 """Replaying `_schemas` records written by this and other registries."""
 
 import json
+from unittest.mock import Mock
 
 import pytest
 
 from engine.base.nesting import DEPTH_MAX, check_depth
+from engine.registry.errors import RegistryError
 from engine.registry.model import (
     Level,
     Mode,
@@ -25,6 +27,7 @@ from engine.registry.records import (
     decode,
     encode,
 )
+from engine.registry.registry import Registry, SchemaRequest
 from engine.registry.table import CHANGE_ID_HEADER, Table
 from engine.wire.records import Record
 
@@ -213,3 +216,25 @@ def test_the_id_and_version_of_an_unreadable_record_are_not_reused(value, next_i
     stored(table, ":.c:a", value, offset=1)
     assert table.live(":.c:a") == []
     assert (table.next_id(".c"), table.next_id("."), table.next_version(":.c:a")) == (next_id, 1, 4)
+
+
+@pytest.mark.parametrize(
+    "field", ["defaultRuleSet", "overrideRuleSet", "defaultMetadata", "overrideMetadata"]
+)
+async def test_a_schema_is_not_registered_without_the_rules_of_a_copied_config(field):
+    config = {"compatibilityLevel": "NONE", field: {"domainRules": [{"type": "ENCRYPT"}]}}
+    table = replayed(schema_record("a", 1, 1), ({"keytype": "CONFIG", "subject": None}, config))
+
+    async def change(decide, _before_write):
+        return (await decide(table)).result
+
+    async def parse(_kind, source, **_options):
+        return Mock(text=source.text, fields_first=None)
+
+    registry = Registry(Mock(change=change), Mock(parse=parse))
+    new = SchemaRequest(Schema(SchemaType.AVRO, '"long"'))
+    assert (await registry.register("a", SchemaRequest(PLAIN))).id == 1
+    with pytest.raises(RegistryError, match=f"has {field}"):
+        await registry.register("a", new)
+    table.apply(ConfigRecord(None, Level.NONE))
+    assert (await registry.register("a", new)).id == 2

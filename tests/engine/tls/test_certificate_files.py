@@ -2,10 +2,14 @@
 
 import errno
 import os
+import ssl
 from unittest.mock import patch
+
+import pytest
 
 from engine.base.conditions import TABLE
 from engine.config.address import TlsConfig
+from engine.config.node_config import node_config
 from engine.tls.files import CertificateFiles
 from tests.support.data.authority import SERVER, Authority
 
@@ -60,3 +64,14 @@ def test_changed_files_are_loaded_once_read_errors_end(tmp_path):
         assert [files.poll() for _ in range(3)] == [None] * 3
     assert files.poll() is not None
     assert TABLE.active() == []
+
+
+@pytest.mark.parametrize(("own", "cluster"), [("v1.3", "v1.2"), ("v1.2", "v1.3")])
+def test_the_higher_minimum_version_applies(tmp_path, own, cluster):
+    certificate, key = Authority().issue(tmp_path, "CN=b", "b1.example", usages=(SERVER,))
+    entry = {"enabled": True, "cert_file": str(certificate), "key_file": str(key), "min_tls_version": own}
+    (tls,) = node_config(
+        {"redpanda": {"data_directory": "/d", "kafka_api_tls": entry}}, file="f"
+    ).kafka_api_tls
+    files = CertificateFiles("kafka", tls, file="f", minimum=cluster)
+    assert files.listener.context.minimum_version == ssl.TLSVersion.TLSv1_3

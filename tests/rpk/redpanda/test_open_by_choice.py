@@ -167,4 +167,4 @@ def test_tls_keys_of_redpanda_are_accepted(rpk):
     entry = {"enabled": False, "min_tls_version": "v1.3", "enable_renegotiation": False, "p12_file": None}
     done = rpk("config", "set", "redpanda.kafka_api_tls", json.dumps([entry]))
     assert done.status == 0
-    assert "min_tls_version is accepted without effect" in done.stderr
+    assert "enable_renegotiation is accepted without effect" in done.stderr
