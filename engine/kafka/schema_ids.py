@@ -43,13 +43,13 @@ MessageIndexes = tuple[int, ...]
 
 
 class KnownSchemas(Protocol):
-    """A view of the Schema Registry. `schema_id` is a numeric id or a GUID."""
+    """A view of the Schema Registry. `schema_id` is a numeric id or a GUID; each `context` has its own ids."""
 
-    def has(self, subject: str, schema_id: int | UUID) -> bool:
+    def has(self, context: str, subject: str, schema_id: int | UUID) -> bool:
         """Return whether the schema is registered under the subject, as of the last refresh."""
         ...
 
-    def is_protobuf(self, schema_id: int | UUID) -> bool | None:
+    def is_protobuf(self, context: str, schema_id: int | UUID) -> bool | None:
         """Return whether the schema is Protobuf, or None if it is unknown. Thread-safe."""
         ...
 
@@ -57,11 +57,15 @@ class KnownSchemas(Protocol):
         """Catch up with the registry. Raises `OperatingError`."""
         ...
 
-    async def validate_payloads(self, schema_id: int | UUID, payloads: Sequence[bytes]) -> Mapping[int, str]:
+    async def validate_payloads(
+        self, context: str, schema_id: int | UUID, payloads: Sequence[bytes]
+    ) -> Mapping[int, str]:
         """Validate payloads (the bytes after the schema id), and return the error of each invalid one by its index."""
         ...
 
-    async def record_name(self, schema_id: int | UUID, message_indexes: MessageIndexes) -> str | None:
+    async def record_name(
+        self, context: str, schema_id: int | UUID, message_indexes: MessageIndexes
+    ) -> str | None:
         """Return the schema's record name, or None if it is unnamed or unknown. `message_indexes` holds the Protobuf
         message indexes.
         """
@@ -95,6 +99,8 @@ class _Requirements(NamedTuple):
     """The subject name strategy for "key" and "value". Empty if validation is disabled."""
     checks_payloads: bool
     """Whether payloads must match their schemas."""
+    context: str
+    """The Schema Registry context of the topic's ids and subjects."""
 
 
 class _Batch(NamedTuple):
@@ -178,7 +184,9 @@ class SchemaIdValidator:
     def _needs_refresh(self, requirements: _Requirements, parsed: _ParsedRefs) -> bool:
         """Return whether record names are needed and a referenced schema is not loaded yet."""
         by_name = set(requirements.strategies.values()) != {BY_TOPIC}
-        return by_name and any(self._schemas.is_protobuf(ref.schema_id) is None for ref in parsed.refs)
+        return by_name and any(
+            self._schemas.is_protobuf(requirements.context, ref.schema_id) is None for ref in parsed.refs
+        )
 
     async def _batch_error(self, requirements: _Requirements, parsed: _ParsedRefs) -> RecordError | None:
         errors = dict(parsed.errors)
@@ -194,7 +202,7 @@ class SchemaIdValidator:
                 if len(errors) >= ERRORS_MAX:
                     break
         if not errors:
-            errors = await self._payload_errors(parsed)
+            errors = await self._payload_errors(requirements.context, parsed)
         if not errors:
             return None
         first = min(errors)
@@ -206,12 +214,12 @@ class SchemaIdValidator:
             cause=RecordCause.SCHEMA_MISMATCH,
         )
 
-    async def _payload_errors(self, parsed: _ParsedRefs) -> dict[int, str]:
+    async def _payload_errors(self, context: str, parsed: _ParsedRefs) -> dict[int, str]:
         """Return an error message, by record index, for each payload that does not match its schema."""
         errors: dict[int, str] = {}
         for ref, records in parsed.payloads.items():
             mismatches = await self._schemas.validate_payloads(
-                ref.schema_id, [payload for _, payload in records]
+                context, ref.schema_id, [payload for _, payload in records]
             )
             errors |= {
                 records[at][0]: f"the {ref.side} does not match schema {ref.schema_id}: {reason}"
@@ -221,18 +229,20 @@ class SchemaIdValidator:
 
     async def _ref_error(self, requirements: _Requirements, ref: SchemaRef) -> str | None:
         """Return why the reference is invalid according to the loaded schemas, or None."""
-        strategy = requirements.strategies[ref.side]
+        strategy, context = requirements.strategies[ref.side], requirements.context
         not_registered = f"the {ref.side} has the schema id {ref.schema_id}, which is not registered"
+        if context != ".":
+            not_registered += f" in the context {context}"
         if strategy == BY_TOPIC:
             subject = f"{requirements.topic}-{ref.side}"
         else:
-            name = await self._schemas.record_name(ref.schema_id, ref.message_indexes)
+            name = await self._schemas.record_name(context, ref.schema_id, ref.message_indexes)
             if name is None:
                 return not_registered
             subject = name if strategy == BY_RECORD else f"{requirements.topic}-{name}"
         return (
             None
-            if self._schemas.has(subject, ref.schema_id)
+            if self._schemas.has(context, subject, ref.schema_id)
             else f"{not_registered} under the subject {subject}"
         )
 
@@ -245,7 +255,7 @@ def _has_schema_validation(partition: "Partition") -> bool:
 def _requirements(topic: str, config: "TopicConfig") -> _Requirements:
     configured = {"key": config.key_subjects, "value": config.value_subjects}
     strategies = {side: strategy for side, strategy in configured.items() if strategy is not None}
-    return _Requirements(topic, strategies, config.validates_records)
+    return _Requirements(topic, strategies, config.validates_records, config.schema_context)
 
 
 def served(
@@ -273,7 +283,7 @@ def run_check(check: "Callable[[Decompressor], None]", buffer: "DecompressionBuf
 
 
 def _read_batch(
-    batch: _Batch, is_protobuf: Callable[[int | UUID], bool | None], _buffer: "DecompressionBuffer"
+    batch: _Batch, is_protobuf: Callable[[str, int | UUID], bool | None], _buffer: "DecompressionBuffer"
 ) -> _ParsedRefs:
     """Parse the schema references of a checked batch."""
     _, data = batch.checked.outcome()
@@ -283,7 +293,7 @@ def _read_batch(
 def _read(
     requirements: _Requirements,
     records: "Iterable[Record | NewRecord]",
-    is_protobuf: Callable[[int | UUID], bool | None],
+    is_protobuf: Callable[[str, int | UUID], bool | None],
 ) -> _ParsedRefs:
     """Parse the schema references of the records."""
     parsed = _ParsedRefs({}, {}, {})
@@ -302,7 +312,7 @@ def _read(
                     )
                 continue
             schema_id, payload = tagged
-            needs_message_indexes = strategy != BY_TOPIC and is_protobuf(schema_id)
+            needs_message_indexes = strategy != BY_TOPIC and is_protobuf(requirements.context, schema_id)
             ref = SchemaRef(side, schema_id, _message_indexes(payload) if needs_message_indexes else ())
             if requirements.checks_payloads:
                 parsed.payloads.setdefault(ref, []).append((at, payload))

@@ -15,8 +15,9 @@ from engine.lakehouse.errors import TableError
 from engine.lakehouse.mode import LATEST, MODE, Mode
 from engine.lakehouse.settings import DEAD_LETTER_SUFFIX
 from engine.lakehouse.worker_process import Session, WorkerProcess
+from engine.model.topic_config import schema_context
 from engine.registry.errors import RegistryError
-from engine.registry.model import DEFAULT_CONTEXT, Schema
+from engine.registry.model import Schema, plain, qualified
 from engine.registry.sources import source
 from engine.registry.store import Store
 from engine.registry.table import Table
@@ -134,6 +135,7 @@ class WriteCycle:
     ) -> None:
         """`rows_bytes_max` returns the size of uncommitted rows at which the cycle must commit."""
         self._topic = topic
+        self._context = schema_context(topic.configs)
         self._state = state
         self._client = client
         self._schemas = schemas
@@ -155,8 +157,8 @@ class WriteCycle:
         """Write and commit the new records of all partitions. Raises `OperatingError`."""
         state, ranges = self._state, await self._ranges()
         mode = Mode.parse(self._topic.configs[MODE])
-        subject = (mode.subject or f"{self._topic.name}-value") if mode.kind == LATEST else None
-        open_request = await self._open_request(subject)
+        subject = plain(qualified(self._context, mode.subject or f"{self._topic.name}-value"))
+        open_request = await self._open_request(subject if mode.kind == LATEST else None)
         if self._is_deleted():
             return  # opening would recreate the table
         async with worker.session(
@@ -171,7 +173,7 @@ class WriteCycle:
                     ranges = await self._ranges()  # the previous writer may have committed since
             state.waiting_bytes, state.is_commit_confirmed = 0, True
             self._needs_history = "needs_history" in opened
-            await self._send_history([subject or f"{self._topic.name}-value"], session)
+            await self._send_history([subject], session)
             for index, each in ranges.items():
                 self._skip_to(index, each.start_offset)
             for index, each in ranges.items():
@@ -290,8 +292,8 @@ class WriteCycle:
                     versions = registered.with_guid(schema_key)
                     schema = versions[0].schema if versions else None
                 else:
-                    versions = registered.versions_with_id(DEFAULT_CONTEXT, schema_key)
-                    schema = registered.schema(DEFAULT_CONTEXT, schema_key)
+                    versions = registered.versions_with_id(self._context, schema_key)
+                    schema = registered.schema(self._context, schema_key)
                 text = None
                 if schema is not None:
                     with suppress(

@@ -121,6 +121,15 @@ STORAGE_MODE = "redpanda.storage.mode"
 """Where a topic's records are stored. Unless "unset", it overrides the remote read and write configs."""
 SCHEMA_MODES = {"none": 0, "redpanda": 1, "compat": 2}
 """Value of enable_schema_id_validation → how many of the leading `SCHEMA_CHECKS` pairs apply."""
+SCHEMA_CONTEXT = "redpanda.schema.registry.context"
+
+
+def schema_context(overrides: Mapping[str, str]) -> str:
+    """Return the Schema Registry context of a topic's schema IDs and subjects: `.shop`, or `.` by default.
+
+    As with `--schema-context`, the name may lack its dot or have the colons of a subject's prefix.
+    """
+    return "." + overrides.get(SCHEMA_CONTEXT, "").strip().strip(":").removeprefix(".")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -152,6 +161,8 @@ class TopicConfig:
     """The subject name strategy for validating the schema ids of values; None if they are not validated."""
     validates_records: bool = False
     """Whether records are also validated against the schemas that their ids name."""
+    schema_context: str = "."
+    """The Schema Registry context in which those ids are looked up."""
     remote_write: bool = False
     """Whether segments are uploaded to object storage."""
     remote_read: bool = False
@@ -266,6 +277,7 @@ class TopicConfig:
         compacted_bytes = cluster.get("compacted_log_segment_size")
         if "segment.bytes" not in overrides and isinstance(policy, (tuple, list)) and "compact" in policy:
             segment_bytes = compacted_bytes if isinstance(compacted_bytes, int) else segment_bytes
+        difference_ms = number("message.timestamp.difference.max.ms")
         ratio = value("min.cleanable.dirty.ratio")
         compression = str(value("compression.type"))
         has_bucket = cluster.get("cloud_storage_enabled") is True
@@ -291,8 +303,8 @@ class TopicConfig:
             max_message_bytes=number("max.message.bytes"),
             max_decompressed_message_bytes=number("max.decompressed.message.bytes"),
             message_timestamp_type=str(value("message.timestamp.type")),
-            message_timestamp_before_max_ms=number("message.timestamp.before.max.ms"),
-            message_timestamp_after_max_ms=number("message.timestamp.after.max.ms"),
+            message_timestamp_before_max_ms=min(number("message.timestamp.before.max.ms"), difference_ms),
+            message_timestamp_after_max_ms=min(number("message.timestamp.after.max.ms"), difference_ms),
             delete_retention_ms=limit("delete.retention.ms"),
             min_compaction_lag_ms=number("min.compaction.lag.ms"),
             max_compaction_lag_ms=number("max.compaction.lag.ms"),
@@ -306,6 +318,7 @@ class TopicConfig:
             key_subjects=subjects("key"),
             value_subjects=subjects("value"),
             validates_records=value("schema.validation.depth") == "record",
+            schema_context=schema_context(overrides),
             remote_write=remote("redpanda.remote.write") and not is_copy_disabled,
             remote_read=remote("redpanda.remote.read"),
             in_cloud=mode == "cloud",

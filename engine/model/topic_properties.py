@@ -101,6 +101,8 @@ class TopicProperty:
     rules: Rules
     """Has no default, so that they are decided for every new config."""
     earlier_minimum: EarlierMinimum | None = None
+    ignored_before: int | None = None
+    """The cluster version from which brokers apply the config, if earlier releases accept it without effect."""
     effect: Effect = "honoured"
     """How the config is used.
 
@@ -115,7 +117,9 @@ class TopicProperty:
         return self.type == "list"
 
     def required_version(self, value: str) -> int:
-        """Return the cluster version from which every broker can parse this valid, normalized value."""
+        """Return the cluster version from which every broker can parse and apply this valid, normalized value."""
+        if self.ignored_before is not None and value != str(self.default):
+            return self.ignored_before
         earlier = self.earlier_minimum
         return earlier.before_version if earlier is not None and int(value) < earlier.value else self.since
 
@@ -129,6 +133,7 @@ def _property(
     since: int,
     rules: Rules,
     earlier_minimum: EarlierMinimum | None = None,
+    ignored_before: int | None = None,
     default: ConfigValue | None = None,
     cluster_default: str | None = None,
     effect: Effect = "honoured",
@@ -144,6 +149,7 @@ def _property(
         since=since,
         rules=rules,
         earlier_minimum=earlier_minimum,
+        ignored_before=ignored_before,
         effect=effect,
         inert=inert,
     )
@@ -527,12 +533,12 @@ _TABLE: list[TopicProperty] = [
         "redpanda.schema.registry.context",
         "string",
         text,
-        "The Schema Registry context of the topic's subjects.",
+        "The Schema Registry context in which brokers look up the topic's schema IDs and subjects, for"
+        " validation, Iceberg tables and transforms.",
         since=14,
         rules=_ORDINARY,
+        ignored_before=30,
         default=".",
-        effect="ignored",
-        inert="schema IDs are always looked up in the default context",
     ),
     _property(
         "min.compaction.lag.ms",
@@ -580,6 +586,17 @@ _TABLE: list[TopicProperty] = [
         rules=Rules(on_migration="follow"),
         default=3_600_000,
         cluster_default="log_message_timestamp_after_max_ms",
+    ),
+    _property(
+        "message.timestamp.difference.max.ms",
+        "long",
+        _DURATION_MS,
+        "The maximum difference between a record's timestamp and the broker's clock, in either direction."
+        " message.timestamp.before.max.ms and message.timestamp.after.max.ms apply too.",
+        since=14,
+        rules=_ORDINARY,
+        ignored_before=30,
+        default=LONG_MAX,
     ),
     _property(
         "min.insync.replicas",
@@ -668,15 +685,6 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
         "indexes grow with their segments",
     ),
     ("segment.jitter.ms", 14, _ORDINARY, "long", _DURATION_MS, 0, "segments are rolled without jitter"),
-    (
-        "message.timestamp.difference.max.ms",
-        14,
-        _ORDINARY,
-        "long",
-        _DURATION_MS,
-        LONG_MAX,
-        "replaced by message.timestamp.before.max.ms and message.timestamp.after.max.ms",
-    ),
     ("message.format.version", 14, _ORDINARY, "string", text, "3.0-IV1", "only message format v2 is stored"),
     (
         "leader.replication.throttled.replicas",
@@ -843,7 +851,10 @@ LISTED_ONLY_IF_SET = frozenset(
         "flush.messages",
         "local.retention.bytes",
         "local.retention.ms",
+        "message.timestamp.difference.max.ms",
         "remote.storage.enable",
+        # It concerns only registries with several contexts.
+        "redpanda.schema.registry.context",
         # Configs without effect, unless a cluster property can set them.
         *(entry.name for entry in TOPIC_PROPERTIES.values() if entry.inert and not entry.cluster_default),
         *(entry.name for entry in TOPIC_PROPERTIES.values() if entry.default == ""),

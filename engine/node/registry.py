@@ -15,6 +15,7 @@ from engine.kafka.context import Services
 from engine.kafka.schema_ids import SchemaIdValidator
 from engine.metrics.http import HttpMetrics
 from engine.metrics.sources import HttpSample, SchemasSample
+from engine.model.topic_config import schema_context
 from engine.model.topic_name import SCHEMAS
 from engine.node.http_auth import RegistryAuth
 from engine.node.http_forwarding import REGISTRY, HttpForwarder
@@ -67,11 +68,15 @@ class ShardRegistry:
     def serve_transforms(self, transforms: TransformManager, kafka: KafkaServer) -> None:
         """Let transforms use the registry, also on a shard without its HTTP listener."""
 
+        def topic_context(name: str) -> str:
+            topic = self._controller.topics.get(name)
+            return schema_context({} if topic is None else topic.configs)
+
         async def handle(code: Code, request: bytes) -> bytes:
             from engine.registry.for_transforms import TransformRegistry
 
             auth = RegistryAuth(self._local, self._controller, kafka, (), ())
-            return await TransformRegistry(self._registry, self._checker, auth).handle(
+            return await TransformRegistry(self._registry, self._checker, auth, topic_context).handle(
                 code.name, code.input_topic, code.output_topics, request
             )
 

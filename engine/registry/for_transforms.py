@@ -1,17 +1,18 @@
 """The Schema Registry as a data transform uses it, under the principal `User:transform-NAME`."""
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import NamedTuple
 
 import msgspec
 
 from engine.base.errors import OperatingError
+from engine.model.topic_config import SCHEMA_CONTEXT
 from engine.registry.access import Caller, ClientAcls, RegistryAuthRules
 from engine.registry.bodies import check_subject
 from engine.registry.checker import Checker
 from engine.registry.errors import SCHEMA_UNKNOWN, RegistryError
-from engine.registry.model import DEFAULT_CONTEXT, Schema, SchemaReference, SchemaType, context_of, qualified
+from engine.registry.model import Schema, SchemaReference, SchemaType, context_of, plain, qualified
 from engine.registry.registry import LATEST, Registry, SchemaRequest, find
 from engine.registry.sources import source
 from engine.security.acls import Operation, RegistryResource, Resource
@@ -53,7 +54,15 @@ class _WithOwnTopics(NamedTuple):
 class TransformRegistry:
     """Serves the registry requests of a shard's transform workers."""
 
-    def __init__(self, registry: Registry, checker: Checker, auth: RegistryAuthRules) -> None:
+    def __init__(
+        self,
+        registry: Registry,
+        checker: Checker,
+        auth: RegistryAuthRules,
+        topic_context: Callable[[str], str],
+    ) -> None:
+        """`topic_context` returns the Schema Registry context of a topic."""
+        self._topic_context = topic_context
         self._registry = registry
         self._checker = checker
         self._auth = auth
@@ -73,7 +82,8 @@ class TransformRegistry:
             if len(request) > REQUEST_BYTES_MAX:
                 raise RegistryError(413, f"the schema exceeds {REQUEST_BYTES_MAX} bytes")
             async with asyncio.timeout(TIMEOUT_S):
-                response = await self._respond(caller, msgspec.json.decode(request, type=_Request))
+                fields = msgspec.json.decode(request, type=_Request)
+                response = await self._respond(caller, fields, (input_topic, *output_topics))
         except TimeoutError:
             raise OperatingError(f"the Schema Registry did not respond within {TIMEOUT_S:g} s") from None
         except msgspec.DecodeError as error:
@@ -86,9 +96,24 @@ class TransformRegistry:
             response = {"error": error.message}
         return msgspec.json.encode(response)
 
-    async def _respond(self, caller: Caller, request: _Request) -> dict[str, object]:
+    def _context(self, topics: Collection[str]) -> str:
+        """Return the context that the topics share. Raises `OperatingError`: a request does not name its topic."""
+        contexts = {topic: self._topic_context(topic) for topic in topics}
+        first, *others = set(contexts.values())
+        if others:
+            listed = ", ".join(f"{topic} has {context}" for topic, context in contexts.items())
+            raise OperatingError(
+                f"the Schema Registry context is ambiguous, because {listed}: "
+                f"set the same {SCHEMA_CONTEXT} on the transform's topics"
+            )
+        return first
+
+    async def _respond(self, caller: Caller, request: _Request, topics: Collection[str]) -> dict[str, object]:
         table = await self._registry.table()
-        subject = table.unaliased(request.subject)
+        subject = request.subject
+        if subject and not subject.startswith(":."):
+            subject = qualified(self._context(topics), subject)
+        subject = table.unaliased(plain(subject))
         if request.text is not None:
             check_subject(subject)
             caller.check(Operation.WRITE, subject)
@@ -104,7 +129,7 @@ class TransformRegistry:
             versions = list(
                 table.with_guid(request.guid)
                 if request.guid
-                else table.versions_with_id(DEFAULT_CONTEXT, request.id)
+                else table.versions_with_id(self._context(topics), request.id)
             )
             if not versions:
                 raise RegistryError(SCHEMA_UNKNOWN, f"schema {request.guid or request.id} does not exist")

@@ -6,7 +6,7 @@ from uuid import UUID
 from engine.base.bounded import BoundedDict
 from engine.registry.checker import Checker
 from engine.registry.errors import RegistryError
-from engine.registry.model import DEFAULT_CONTEXT, Schema, SchemaType, context_of
+from engine.registry.model import Schema, SchemaType, context_of, qualified
 from engine.registry.sources import source
 from engine.registry.store import Store
 
@@ -15,7 +15,7 @@ NAMES_MAX = 10_000
 
 
 class RegisteredSchemas:
-    """Implements `KnownSchemas` for the default context. Loop thread only, except for `is_protobuf`."""
+    """Implements `KnownSchemas`. Loop thread only, except for `is_protobuf`."""
 
     def __init__(self, store: Store, checker: Checker, records_checker: Checker) -> None:
         """`records_checker` is a separate process, so that record validation does not delay schema requests."""
@@ -25,21 +25,21 @@ class RegisteredSchemas:
         self._names: dict[tuple[Schema, Sequence[int]], str | None] = BoundedDict(NAMES_MAX)
         """Keyed by schema instead of id, because an id's text may be corrected (`engine.registry.reordered`)."""
 
-    def has(self, subject: str, schema_id: int | UUID) -> bool:
+    def has(self, context: str, subject: str, schema_id: int | UUID) -> bool:
         """Return whether a live version of the subject has this id or GUID."""
         table = self._store.known
         matches = (
             table.with_guid(str(schema_id))
             if isinstance(schema_id, UUID)
-            else table.versions_with_id(DEFAULT_CONTEXT, schema_id)
+            else table.versions_with_id(context, schema_id)
         )
-        subject = table.unaliased(subject)
+        subject = table.unaliased(qualified(context, subject))
         return any(each.subject == subject and not each.deleted for each in matches)
 
-    def is_protobuf(self, schema_id: int | UUID) -> bool | None:
+    def is_protobuf(self, context: str, schema_id: int | UUID) -> bool | None:
         """Return whether the schema is Protobuf; None if it is unknown."""
         try:
-            schema = self._schema(schema_id)
+            schema = self._schema(context, schema_id)
         except KeyError:  # the loop thread is deleting it
             return None
         return None if schema is None else schema.type is SchemaType.PROTOBUF
@@ -48,10 +48,12 @@ class RegisteredSchemas:
         """Catch up with `_schemas`."""
         await self._store.table()
 
-    async def validate_payloads(self, schema_id: int | UUID, payloads: Sequence[bytes]) -> Mapping[int, str]:
+    async def validate_payloads(
+        self, context: str, schema_id: int | UUID, payloads: Sequence[bytes]
+    ) -> Mapping[int, str]:
         """Validate payloads against the schema, and return the reason for each invalid one by index."""
         table = self._store.known
-        schema = self._schema(schema_id)
+        schema = self._schema(context, schema_id)
         if schema is None:  # deleted concurrently
             return dict.fromkeys(range(len(payloads)), "the schema was deleted")
         try:
@@ -59,10 +61,10 @@ class RegisteredSchemas:
         except RegistryError as error:
             return dict.fromkeys(range(len(payloads)), f"it cannot be checked: {error.message}")
 
-    async def record_name(self, schema_id: int | UUID, indexes: Sequence[int]) -> str | None:
+    async def record_name(self, context: str, schema_id: int | UUID, indexes: Sequence[int]) -> str | None:
         """Return the schema's record name, or that of the Protobuf message with these message indexes."""
         table = self._store.known
-        schema = self._schema(schema_id)
+        schema = self._schema(context, schema_id)
         if schema is None:
             return None
         if (schema, indexes) in self._names:
@@ -78,9 +80,9 @@ class RegisteredSchemas:
         self._names[schema, indexes] = name
         return name
 
-    def _schema(self, schema_id: int | UUID) -> Schema | None:
+    def _schema(self, context: str, schema_id: int | UUID) -> Schema | None:
         table = self._store.known
         if isinstance(schema_id, int):
-            return table.schema(DEFAULT_CONTEXT, schema_id)
+            return table.schema(context, schema_id)
         versions = table.with_guid(str(schema_id))
-        return next((each.schema for each in versions if context_of(each.subject) == DEFAULT_CONTEXT), None)
+        return next((each.schema for each in versions if context_of(each.subject) == context), None)

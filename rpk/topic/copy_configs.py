@@ -52,7 +52,7 @@ def is_held(configs: Configs) -> bool:
 
 def is_deferred(name: str) -> bool:
     """Whether a config is set only after the copy. Schema validation would look for subjects of the new name."""
-    return name in HOLD or name.endswith(".validation")
+    return name in HOLD or name == "message.timestamp.difference.max.ms" or name.endswith(".validation")
 
 
 def inherited(source: Configs, replicas: int, *, same_cluster: bool) -> dict[str, str]:

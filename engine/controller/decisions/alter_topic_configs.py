@@ -40,9 +40,11 @@ from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import ReplicasSet, TopicConfigsSet, TopicMetadata
 from engine.model.state_topic_policy import with_safe_policy
 from engine.model.topic_config import (
+    SCHEMA_CONTEXT,
     STORAGE_MODE,
     TOPIC_PROPERTIES,
     format_topic_config,
+    schema_context,
     unknown_config,
 )
 from engine.model.topic_name import follows_internal_factor
@@ -82,6 +84,7 @@ def decide_alter_topic_configs(
             _check_mode(topic.configs.get(STORAGE_MODE, "unset"), configs.get(STORAGE_MODE, "unset"))
             if any(change.name == ICEBERG_MODE for change in request.changes):
                 check_iceberg(state, configs)
+            _check_schema_context(topic.configs, configs)
             allowed = placement.within(configs)
             replicas = (
                 None
@@ -173,6 +176,17 @@ def _check_mode(before: str, after: str) -> None:
         raise TopicChangeRefused(
             ErrorCode.INVALID_CONFIG,
             f"{STORAGE_MODE} cannot change from {before} to {after}: only a new topic can have {STORAGE_MODE}=cloud, and keeps it",
+        )
+
+
+def _check_schema_context(before: Mapping[str, str], after: Mapping[str, str]) -> None:
+    """Raise `TopicChangeRefused` (40) if a table would decode its pending records with another context's schemas."""
+    decodes = all(each.get(ICEBERG_MODE, "").strip().startswith("value_schema_") for each in (before, after))
+    if decodes and schema_context(before) != schema_context(after):
+        raise TopicChangeRefused(
+            ErrorCode.INVALID_CONFIG,
+            f"{SCHEMA_CONTEXT} cannot change while the topic's Iceberg table decodes its values: "
+            f"wait until the table has all records, and set {ICEBERG_MODE}=disabled first",
         )
 
 

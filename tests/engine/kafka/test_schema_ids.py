@@ -160,3 +160,29 @@ def test_record_depth_validates_the_payload_against_its_schema(broker):
         code, indexes, message = produce(kafka, "deepjson", with_id(other, b'{"a": "x"}'))
         assert (code, indexes) == (87, [0])
         assert "a: " in message
+
+
+@pytest.mark.parametrize("strategy", ["TopicNameStrategy", "TopicRecordNameStrategy"])
+def test_ids_are_those_of_the_topics_context(broker, strategy):
+    topic = f"shop-{strategy}"
+    subject = f"{topic}-value" if strategy == "TopicNameStrategy" else f"{topic}-Order"
+
+    def register(name, schema):
+        return ask(broker.registry_url, "POST", f"/subjects/{name}/versions", schema)[1]["id"]
+
+    register(f"{topic}-filler", record("a", "b", "c", name=strategy))
+    default_id = register(subject, record("a", "b", name="Order"))
+    own_id = register(f":.{strategy}:{subject}", record("a", name="Order"))
+    configs = {
+        "redpanda.schema.registry.context": f".{strategy}",
+        "redpanda.value.schema.id.validation": "true",
+        "redpanda.value.subject.name.strategy": strategy,
+        "schema.validation.depth": "record",
+    }
+    with RawKafka(broker.bootstrap) as kafka:
+        assert not create(kafka, topic, **configs).error_code
+        assert produce(kafka, topic, with_id(own_id))[0] == 0
+        assert produce(kafka, topic, with_id(own_id, b"\2\2"))[0] == 87
+        code, _, message = produce(kafka, topic, with_id(default_id, b"\2\2"))
+        assert code == 87
+        assert f"in the context .{strategy}" in message

@@ -3,10 +3,14 @@
 from contextlib import nullcontext
 from unittest.mock import AsyncMock, Mock
 
+import pytest
+
 from engine.base.conditions import TABLE
 from engine.client.next_record import CommittedRange
-from engine.lakehouse.mode import KEY_VALUE, MODE
+from engine.lakehouse.mode import BY_ID, KEY_VALUE, LATEST, MODE
 from engine.lakehouse.topic_turn import QUEUED_STALL_S, STALL_S, TableState, WriteCycle
+from engine.registry.model import Schema, SchemaType, Version
+from engine.registry.table import Table
 
 
 async def test_stalls_are_reported_until_there_is_progress():
@@ -73,3 +77,43 @@ async def test_a_table_that_is_ahead_of_its_log_is_reported():
     assert [(each.kind.name, each.cause) for each in TABLE.active()] == [
         ("iceberg_table_ahead", "offsets 3 to 4 of t-0")
     ]
+
+
+@pytest.mark.parametrize(
+    ("mode", "context", "text"),
+    [
+        (BY_ID, ".shop", '"long"'),
+        (BY_ID, "", '"int"'),
+        (LATEST, "shop", '"long"'),
+        (f"{LATEST}:subject=:.:t-value", ".shop", '"int"'),
+    ],
+)
+async def test_schemas_are_those_of_the_topics_context(mode, context, text):
+    registered, sent = Table(), []
+    registered.apply(Version("t-value", 1, 1, Schema(SchemaType.AVRO, '"int"')))
+    registered.apply(Version(":.shop:t-value", 1, 1, Schema(SchemaType.AVRO, '"long"')))
+
+    async def send_request(request, _body=b"", **head):
+        sent.extend(each[1] for each in head.get("schemas") or [head.get("schema")] if each)
+        if request == "add" and mode == BY_ID and len(sent) < 2:
+            return {"unknown": [1]}
+        return {"offsets": {}, "needs_history": True, "bytes": 0}
+
+    partition = Mock(index=0, first_offset=0, returned_end=0)
+    topic = Mock(configs={MODE: mode, "redpanda.schema.registry.context": context}, partitions=[partition])
+    topic.name = "t"
+    client = Mock(
+        committed=AsyncMock(return_value=CommittedRange(0, 1)),
+        read_batches=AsyncMock(return_value=Mock(next_offset=1)),
+    )
+    schemas = Mock(table=AsyncMock(return_value=registered))
+    cycle = WriteCycle(
+        topic,
+        TableState(),
+        client=client,
+        schemas=schemas,
+        rows_bytes_max=lambda: 1,
+        is_deleted=lambda: False,
+    )
+    await cycle.run(Mock(session=lambda _on_request: nullcontext(Mock(send_request=send_request))))
+    assert sent == [text, text], "the schema of the values, and the history of its subject"

@@ -151,3 +151,16 @@ def test_kafka_config_names_control_tiered_storage(configs, uploads, local):
 def test_configs_that_only_creation_can_set_survive_a_replacement():
     for name, row in TOPIC_PROPERTIES.items():
         assert row.effect != "create_only" or row.rules.on_replace == "keep", name
+
+
+@pytest.mark.parametrize(
+    ("configs", "limits"),
+    [
+        ({"message.timestamp.difference.max.ms": "5"}, (5, 5)),
+        ({"message.timestamp.difference.max.ms": "5", "message.timestamp.after.max.ms": "2"}, (5, 2)),
+        ({"message.timestamp.difference.max.ms": str(2**63 - 1)}, (2**63 - 1, 3_600_000)),
+    ],
+)
+def test_the_timestamp_difference_limits_both_directions(configs, limits):
+    config = TopicConfig.resolve(configs, {})
+    assert (config.message_timestamp_before_max_ms, config.message_timestamp_after_max_ms) == limits

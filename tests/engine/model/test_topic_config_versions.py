@@ -27,7 +27,14 @@ def test_versions_agree_with_the_newest_recorded_release():
 
 @pytest.mark.parametrize(
     ("name", "value", "version"),
-    [("flush.ms", "1", 14), ("flush.ms", "0", 22), ("schema.validation.depth", "id", 20)],
+    [
+        ("flush.ms", "1", 14),
+        ("flush.ms", "0", 22),
+        ("schema.validation.depth", "id", 20),
+        ("redpanda.schema.registry.context", ".", 14),
+        ("redpanda.schema.registry.context", ".shop", 30),
+        ("message.timestamp.difference.max.ms", "5", 30),
+    ],
 )
 def test_the_required_version_depends_on_name_and_value(name, value, version):
     assert TOPIC_PROPERTIES[name].required_version(value) == version

@@ -47,6 +47,7 @@ REJECTS_RECORDS = {
     ("max.message.bytes", SMALLEST),
     ("max.decompressed.message.bytes", SMALLEST),
     ("message.timestamp.before.max.ms", SMALLEST),
+    ("message.timestamp.difference.max.ms", SMALLEST),
 }
 EXPIRES_RECORDS = {("retention.ms", ZERO), ("retention.bytes", ZERO)}
 DEFERS_COMPACTION = {

@@ -9,6 +9,7 @@ from engine.controller.decisions.commands import (
     AlterTopicConfigs,
     ArchivedTopic,
     ConfigChange,
+    ConfigOperation,
     CreatePartitions,
     CreateTopics,
     DeleteTopics,
@@ -399,3 +400,16 @@ def test_recreated_topic_continues_the_deleted_topics_leader_epochs(brokers):
     assert [partition.leader_epoch for partition in again.topic.partitions] == [3, 0, 0]
     other = create(state, "other", limits, topic_id=UUID(int=78), partitions=1)
     assert other.topic.partitions[0].leader_epoch == 0
+
+
+def test_the_schema_context_cannot_change_while_a_table_decodes_values(state):
+    context, mode = "redpanda.schema.registry.context", "redpanda.iceberg.mode"
+    assert create(state).ok
+    state.replay(TopicConfigsSet(topic_id=ID, configs={mode: "value_schema_id_prefix", context: ".shop"}))
+    for change in ((context, ConfigOperation.SET, ".other"), (context, ConfigOperation.DELETE, None)):
+        outcome = alter(state, change)
+        assert outcome.error == ErrorCode.INVALID_CONFIG
+        assert f"set {mode}=disabled first" in outcome.message
+    assert alter(state, (context, ConfigOperation.SET, "shop")).ok
+    assert alter(state, (mode, ConfigOperation.SET, "disabled")).ok
+    assert alter(state, (context, ConfigOperation.SET, ".other")).ok
