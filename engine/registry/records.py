@@ -167,8 +167,11 @@ def _subject_deleted(key: Mapping[str, object], value: Mapping[str, object] | No
 
 def _level(key: Mapping[str, object], value: Mapping[str, object] | None) -> Entry:
     level = None if value is None else value.get("compatibilityLevel")
-    options = {name: each for name, each in (value or {}).items() if type(each) is OPTION_TYPES.get(name)}
-    options |= {name: value[name] for name in CONTRACT_OPTIONS if value and value.get(name)}
+    options = {
+        name: each
+        for name, each in (value or {}).items()
+        if type(each) is OPTION_TYPES.get(name) or (name in CONTRACT_OPTIONS and each)
+    }
     return ConfigRecord(_subject_or_none(key), None if level is None else Level(str(level)), options)
 
 
