@@ -24,11 +24,10 @@ def encode_origin(number: int, files: Iterable[FileOrigin]) -> list[object]:
 
 def is_copy(others: Mapping[str, object], number: int, files: Sequence[FileOrigin]) -> bool:
     """Return whether none of `files`, which hold checkpoint `number`, is one that it was written to."""
-    match others.get(ORIGIN_KEY):
-        case [recorded_number, *recorded] if recorded_number == number:
-            return not any(_is_same(FileOrigin(*each), file) for each in recorded for file in files)
-        case _:  # an earlier release wrote this checkpoint
-            return False
+    recorded = others.get(ORIGIN_KEY)
+    if not isinstance(recorded, list) or recorded[:1] != [number]:
+        return False  # an earlier release wrote this checkpoint
+    return not any(_is_same(FileOrigin(*each), file) for each in recorded[1:] for file in files)
 
 
 def _is_same(first: FileOrigin, second: FileOrigin) -> bool:

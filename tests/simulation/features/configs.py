@@ -59,11 +59,13 @@ EXERCISED = {
 }
 """A long series of seeds fails unless it has sent each of these to a broker."""
 IRRELEVANT = {
+    "it only selects schemas, and the model has one context": ("redpanda.schema.registry.context",),
     "it only rejects a write before it is stored": (
         "max.message.bytes",
         "max.decompressed.message.bytes",
         "message.timestamp.before.max.ms",
         "message.timestamp.after.max.ms",
+        "message.timestamp.difference.max.ms",
         "redpanda.key.schema.id.validation",
         "redpanda.key.subject.name.strategy",
         "confluent.key.schema.validation",
