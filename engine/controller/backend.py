@@ -34,6 +34,8 @@ class LocalReplica:
     """The log downloads the records below this offset from object storage before it is served."""
     archived: tuple[int, int] = (0, 0)
     """Offsets [start, end) that are in object storage."""
+    is_verified: bool = True
+    """False if `archived` is that of `PartitionMetadata.unverified_archive`."""
     bucket: str = ""
     """For a read replica, which has no local log, the source cluster's bucket."""
 

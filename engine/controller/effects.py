@@ -61,6 +61,7 @@ def local_replicas(
             first_offset=partition.first_offset,
             returned_end=partition.returned_end,
             archived=_archived(partition),
+            is_verified=partition.unverified_archive is None,
             bucket=topic.configs.get(READ_REPLICA, ""),
         )
         for partition in partitions
@@ -69,7 +70,7 @@ def local_replicas(
 
 
 def _archived(partition: PartitionMetadata) -> tuple[int, int]:
-    archive = partition.archive
+    archive = partition.archive or partition.unverified_archive
     if archive is not None:
         return archive.start_offset, archive.end_offset
     # For a new partition, the manifest follows in the next record.

@@ -221,6 +221,7 @@ class LocalPartitions:
             first_offset=replica.first_offset,
             returned_end=replica.returned_end,
             archived=replica.archived,
+            is_verified=replica.is_verified,
             bucket=replica.bucket,
             is_only_replica=replica.voters is None,
         )
@@ -243,7 +244,7 @@ class LocalPartitions:
     def archived(self, replica: LocalReplica) -> None:
         partition = self._manager.replica(replica.topic, replica.index)
         if partition is not None and partition.log.log_id == replica.log_id:
-            partition.log.set_archive(*replica.archived)
+            self._manager.set_archive(partition.log, replica.archived, is_verified=replica.is_verified)
 
     def configure_topic(self, topic: str, config: TopicConfig) -> None:
         self._manager.configure(topic, config)

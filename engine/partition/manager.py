@@ -25,9 +25,10 @@ from engine.partition.produce_pause import ProducePause
 from engine.partition.producer_upkeep import ProducerUpkeep
 from engine.partition.read_replica_log import ReadReplicaLog
 from engine.partition.recovery import load_only_copy, load_producers
-from engine.partition.timestamps import ListedOffset
+from engine.partition.timestamps import ListedOffset, require_local_search
 from engine.raft.errors import RaftRefusal
 from engine.raft.trims import replicate_trim
+from engine.storage import layout
 from engine.storage.reserve import PROTECTED_FROM_CLIENTS, protected_share
 from engine.wire.error_codes import ErrorCode
 
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
     from engine.storage.lookup import BatchSearch, Found
     from engine.storage.storage import Storage
 
-CONTROLLER_LOG_ID = 0
+CONTROLLER_LOG_ID = layout.CONTROLLER_LOG_ID
 CLOSES_PER_ITERATION = 50
 """Replicas closed per event loop iteration."""
 REPLACE_DELAY_S = 0.1
@@ -81,6 +82,7 @@ class PartitionManager:
     ) -> None:
         """`groups` is required for partitions with more than one replica."""
         self._storage = storage
+        self.removal = storage.removal
         self._clock = clock
         self.cluster = cluster
         self._groups = groups
@@ -108,6 +110,8 @@ class PartitionManager:
         """Partitions that are led here, but not served until restored from object storage (ADR 40)."""
         self._returned_ends: dict[int, int] = {}
         """The end of the recovered records of each partition that was compacted at its recovery, by log ID."""
+        self._unverified: dict[int, tuple[int, int]] = {}
+        """The range of each archive that an unsafe recovery has left to be compared with its log, by log ID."""
         self.archived: RemoteReader | None = None
         """The reader for records that are only in the bucket, or None without object storage."""
         self.admit: Admit | None = None
@@ -202,6 +206,7 @@ class PartitionManager:
         first_offset: int = 0,
         returned_end: int = 0,
         archived: tuple[int, int] = (0, 0),
+        is_verified: bool = True,
         bucket: str = "",
         is_only_replica: bool = False,
     ) -> Partition:
@@ -213,8 +218,8 @@ class PartitionManager:
         explains `is_only_replica`.
 
         `archived` is the offset range [start, end) in object storage; a leader first downloads what it lacks below
-        `returned_end`. With `bucket`, the partition is a read replica, which leads once its manifest has been read
-        (`ReadReplicas`).
+        `returned_end`. `set_archive` explains `is_verified`. With `bucket`, the partition is a read replica, which
+        leads once its manifest has been read (`ReadReplicas`).
 
         Raises `engine.storage.errors.StorageError`, `engine.raft.codec.CodecError` or `OSError`.
         """
@@ -225,7 +230,7 @@ class PartitionManager:
                 partition.leader_epoch = LeaderEpoch(leader_epoch)
                 self._changes += 1
             self._configure([partition], config)
-            partition.log.set_archive(*archived)
+            self.set_archive(partition.log, archived, is_verified=is_verified)
             if voters is not None and partition.group is None:
                 partition.become_replicated()
                 await self._join_group(partition, voters)
@@ -235,16 +240,26 @@ class PartitionManager:
             return self._open_read_replica(name, topic_id, log_id, LeaderEpoch(leader_epoch), config, bucket)
         log = await self._get_or_create_log(name, log_id, config, first_offset)
         if voters is None:
-            await self._prepare_unreplicated(log, config, archived, returned_end)
+            usable = archived if is_verified else _undisputed(log, archived, returned_end)
+            await self._prepare_unreplicated(log, config, usable, returned_end)
         # A sole voter without Raft metadata was unreplicated until now, and its terms continue its epochs.
         if voters is None or (len(voters) == 1 and not self._storage.key_value.items(log_id)):
             leader_epoch = self._resume_epoch(log, leader_epoch, config)
-        log.set_archive(*archived)
         if returned_end:
             self._returned_ends[log_id] = returned_end
+        self.set_archive(log, archived, is_verified=is_verified)
         return await self._open_with_log(
             log, topic_id, leader_epoch, config, voters, is_only_replica=is_only_replica
         )
+
+    def set_archive(self, log: "Log", archived: tuple[int, int], *, is_verified: bool) -> None:
+        """Give a log the range of its archive, which is not verified from an unsafe recovery until its next manifest."""
+        if is_verified:
+            self._unverified.pop(log.log_id, None)
+        else:
+            self._unverified[log.log_id] = archived
+            archived = _undisputed(log, archived, self._returned_ends.get(log.log_id, 0))
+        log.set_archive(*archived)
 
     def _resume_epoch(self, log: "Log", assigned: int, config: TopicConfig) -> int:
         """Return the leader epoch of an unreplicated log: a new one if it may have lost its end."""
@@ -342,7 +357,7 @@ class PartitionManager:
     ) -> None:
         """Prepare an unreplicated log for use, accepting the loss of records that no other replica can restore."""
         await self._storage.lost.continue_unreplicated(log)
-        # Without remote reads, skipping the rest of a recovery's download would hide its records.
+        # A topic without remote reads keeps its records on disk, so it finishes a recovery's download.
         must_download = config.compacted or (log.end_offset < returned_end and not config.remote_read)
         archive_start, archive_end = archived[0], max(archived)
         if log.end_offset < archive_end and not (must_download and archive_start < archive_end):
@@ -406,6 +421,8 @@ class PartitionManager:
         self._note_producers_changed(partition)  # a new leader may have reloaded them
         topic, index = partition.topic_partition
         self.incomplete.discard(partition)
+        if partition.leads and (archived := self._unverified.get(partition.log.log_id)):
+            self.set_archive(partition.log, archived, is_verified=False)  # a new replica's start has moved
         if partition.leads and _lacks_records(partition, self._returned_ends.get(partition.log.log_id, 0)):
             self.incomplete.add(partition)
             return
@@ -460,6 +477,7 @@ class PartitionManager:
         topic, index = partition.topic_partition
         self.incomplete.discard(partition)
         self._returned_ends.pop(partition.log.log_id, None)
+        self._unverified.pop(partition.log.log_id, None)
         self._stop_serving(topic, index)
         self._note_producers_changed(partition)
         replicas = self._replicas[topic]
@@ -692,6 +710,7 @@ class PartitionManager:
     ) -> ListedOffset:
         """Look up the offset for a timestamp in the local log and in object storage."""
         if self.archived is None:
+            require_local_search(partition, timestamp)
             return await partition.list_offset(timestamp, isolation, run=run)
         return await self.archived.list_offset(partition, timestamp, isolation, run)
 
@@ -721,6 +740,12 @@ class PartitionManager:
 def _pause_cleanup(log: "Log") -> None:
     """Stop retention and compaction of the log until a partition has opened on it."""
     log.delete_limit = log.local_start_offset
+
+
+def _undisputed(log: "Log", archived: tuple[int, int], returned_end: int) -> tuple[int, int]:
+    """Return the part of an archive from which the log cannot differ: what precedes it, and what it downloads."""
+    start, end = archived[0], min(archived[1], max(log.local_start_offset, returned_end))
+    return (start, end) if start < end else (0, 0)
 
 
 def _lacks_records(partition: Partition, returned_end: int) -> bool:

@@ -41,6 +41,16 @@ def is_local_boundary(partition: "Partition", timestamp: int) -> bool:
     return timestamp == LATEST
 
 
+def require_local_search(partition: "Partition", timestamp: int) -> None:
+    """Raise `PartitionError` for a search by time that would miss records because their archive is unavailable."""
+    log = partition.log
+    if (timestamp >= 0 or timestamp == MAX_TIMESTAMP) and log.start_offset < log.local_start_offset:
+        raise PartitionError(
+            ErrorCode.KAFKA_STORAGE_ERROR,
+            f"the records before offset {log.local_start_offset} are in object storage, which is unavailable",
+        )
+
+
 def boundary_offset(partition: "Partition", timestamp: int, isolation: int) -> ListedOffset:
     """Resolve LATEST, EARLIEST or EARLIEST_LOCAL."""
     if timestamp == LATEST:

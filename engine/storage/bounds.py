@@ -26,8 +26,13 @@ class LogBounds(NamedTuple):
         return min(max(self.archive_start, self.trimmed_below), self.local_start_offset)
 
     def start_offset(self, *, remote_read: bool) -> int:
-        """Return the log start offset that clients see."""
-        return self.deleted_below if remote_read else self.local_start_offset
+        """Return the log start offset that clients see. Switching remote reads off does not move it.
+
+        Without remote reads, retention does not wait for uploads. Once it has passed the archive's end, the
+        whole archive has expired, even if object storage is disabled and cannot record that.
+        """
+        has_archive_expired = not remote_read and self.local_start_offset > self.archived_offset
+        return self.local_start_offset if has_archive_expired else self.deleted_below
 
     def with_disk_from(self, offset: int) -> "LogBounds":
         """Return the bounds once the local log starts at `offset`. Archived records remain."""

@@ -12,6 +12,7 @@ logger = logging.getLogger(__name__)
 AHEAD_MS_MIN = 5 * 60_000
 """A timestamp that is less far in the future delays cleanup too little to report."""
 UPLOAD_WAIT_S = 120.0
+TRANSFORM_WAIT_S = 120.0
 
 FUTURE_TIMESTAMPS = Kind(
     name="future_timestamps",
@@ -30,6 +31,14 @@ AWAITS_UPLOAD = Kind(
     logger=logger,
     resource="topic",
 )
+AWAITS_TRANSFORM = Kind(
+    name="retention_awaits_transform",
+    area="retention",
+    summary="expired data of topic {subject} stays on disk because a transform has not processed it",
+    fix="rpk transform list shows the paused or stopped transform: resume it, correct its code, or delete it",
+    logger=logger,
+    resource="topic",
+)
 
 
 class HeldBackLogs:
@@ -39,6 +48,7 @@ class HeldBackLogs:
         self._clock = clock
         self._timestamps = Survey(FUTURE_TIMESTAMPS)
         self._uploads = Survey(AWAITS_UPLOAD)
+        self._transforms = Survey(AWAITS_TRANSFORM)
 
     def has_future_timestamp(self, log: Log) -> bool:
         """Return whether the checks must see the log in every round, because a timestamp may hold it back."""
@@ -91,7 +101,18 @@ class HeldBackLogs:
                 f"at offset {log.archived_offset} for {waited_s:.0f} s",
             )
 
+    def awaits_transform(self, log: Log, offset: int, size_bytes: int) -> None:
+        """Note expired segments that a transform at `offset` needs, and report them if it makes no progress."""
+        waited_s = self._transforms.unchanged_s(log.log_id, offset, self._clock.monotonic())
+        if waited_s >= TRANSFORM_WAIT_S:
+            self._transforms.report(
+                log.partition.topic,
+                f"partition {log.partition.partition} keeps {size_bytes} expired bytes; a transform has been "
+                f"at offset {offset} for {waited_s:.0f} s",
+            )
+
     def end_round(self) -> None:
         """End the conditions that this round did not find."""
         self._timestamps.end_pass()
         self._uploads.end_pass()
+        self._transforms.end_pass()

@@ -25,7 +25,7 @@ from engine.storage.context import StorageContext
 from engine.storage.held_back import HeldBackLogs
 from engine.storage.log import Log
 from engine.storage.log_lifecycle import State
-from engine.storage.removal import Hold, Removal, RemovalLimits
+from engine.storage.removal import READERS, Hold, Removal, RemovalLimits
 from engine.storage.retention import RetentionSegment, expired_count, expires_ms, newest_record_ms
 from engine.storage.scrubber import Scrubber
 from engine.storage.segment import Segment
@@ -195,7 +195,9 @@ class Housekeeper:
             count = min(self._deletable(log, authority), bisect_right(log.bases, plan.start) - 1)
             if count > 0 and log.bases[count] > log.local_start_offset:
                 self._limits.report_overrun(log, Removal.LOCAL_RETENTION, log.bases[count])
-                log.drop_before(log.bases[count])
+                # Without remote reads the limits are the topic's own, so the archived copies have expired too.
+                remove_before = log.drop_before if log.config.remote_read else log.delete_before
+                remove_before(log.bases[count])
 
     def _deletable(self, log: Log, authority: DeletionAuthority) -> int:
         """Return how many expired segments this replica may delete without a trim from its leader."""
@@ -222,16 +224,20 @@ class Housekeeper:
                 aged, retention_ms=retention_ms, retention_bytes=retention_bytes, now_ms=now_ms, limit=limit
             )
 
-        due = expired(Hold.UPLOAD | Hold.TABLE)
-        uploaded = due and expired(Hold.TABLE)
-        count = uploaded and expired(Hold.NONE)
+        due = expired(Hold.UPLOAD | READERS)
+        uploaded = due and expired(READERS)
+        in_table = uploaded and expired(Hold.TRANSFORM)
+        count = in_table and expired(Hold.NONE)
         self._held_back.check_retention(log, uploaded)
         # The active segment is left out, because its upload may not be due yet.
         if kept := log.segments[uploaded : min(due, len(aged) - 1)]:
             self._held_back.awaits_upload(log, sum(segment.size for segment in kept))
         self.kept_for_tables.pop(log.log_id, None)
-        if kept := log.segments[count:uploaded]:
+        if kept := log.segments[in_table:uploaded]:
             self.kept_for_tables[log.log_id] = sum(segment.size for segment in kept)
+        if kept := log.segments[count:in_table]:
+            offset = self._limits.removable_below(log, Removal.LOCAL_RETENTION)
+            self._held_back.awaits_transform(log, offset, sum(segment.size for segment in kept))
         return count
 
 

@@ -85,7 +85,9 @@ class ObjectStorage:
         reading = ReadService(broker, bucket.store)
         reading.start()
         self._services.remote_topics = RemoteTopics(broker.controller, reading.bucket)
-        rehydrator = Rehydrator(broker.partitions, reading.reads, lambda: reading.bucket(""))
+        rehydrator = Rehydrator(
+            broker.controller, broker.partitions, reading.reads, lambda: reading.bucket("")
+        )
         rehydrator.start()
         cloud_topics = CloudTopics(broker, self._services, bucket)
         cloud_topics.start()
@@ -153,16 +155,10 @@ class ObjectStorage:
 
     def _only_in_bucket(self) -> "Iterator[str]":
         """Yield the local partitions whose oldest records are unreadable while tiered storage is disabled."""
-        from engine.model.topic_config import TopicConfig
-
-        controller, values = self._broker.controller, {**self._broker.cluster_config.values, ENABLED: True}
         for partition in self._broker.partitions:
-            log, (name, index) = partition.log, partition.topic_partition
-            topic = controller.topics.get(name)
-            if topic is None or not log.has_archive or log.archive_start >= log.local_start_offset:
-                continue
-            if TopicConfig.resolve(topic.configs, values).remote_read:
-                yield f"{name}/{index}"
+            if partition.log.start_offset < partition.log.local_start_offset:
+                topic, index = partition.topic_partition
+                yield f"{topic}/{index}"
 
     async def lost_archives(self) -> "Sequence[LostArchive]":
         """Return the partitions whose manifest is missing. Raises `ChangeRefused`."""

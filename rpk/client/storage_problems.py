@@ -149,7 +149,8 @@ def describe_problem(problem: Json) -> StorageProblem:
         return StorageProblem(
             f"tiered records of {_named(problem['partitions'])} are unavailable because tiered storage is disabled",
             "",
-            f"these records exist only in the bucket, so consumers skip them; run {_SET} cloud_storage_enabled true",
+            f"these records exist only in the bucket, so consumers wait at them; run {_SET} cloud_storage_enabled true, "
+            "or delete them with rpk topic trim-prefix",
             is_fatal=True,
         )
     if kind == "unreadable":

@@ -90,7 +90,7 @@ def decide_force(state: ClusterState, command: ForceRecovery) -> Decision:
         forced.setdefault(topic.topic_id, {})[index] = recovery
         outcomes.append(MoveOutcome(topic=name, partition=index))
     records: list[Record] = [
-        ReplicasForced(topic_id=topic_id, partitions=tuple(by_index.values()))
+        ReplicasForced(topic_id=topic_id, partitions=tuple(by_index.values()), keeps_archives=True)
         for topic_id, by_index in forced.items()
     ]
     return Decision(records=records, moves=outcomes)

@@ -124,6 +124,8 @@ class PartitionMetadata:
     """
     archive: Archive | None = None
     """The data in object storage, or None. Stored in a separate record, not by `to_json`."""
+    unverified_archive: Archive | None = None
+    """What `archive` was before an unsafe recovery, until the leader has compared it with the surviving log."""
 
     @property
     def holders(self) -> tuple[int, ...]:
@@ -165,12 +167,18 @@ class PartitionMetadata:
             body["f"] = list(self.forced)
         if self.given_up:
             body["g"] = list(self.given_up)
+        if archive := self.unverified_archive:
+            body["u"] = [archive.manifest, archive.start_offset, archive.end_offset]
         return body
 
     @classmethod
     def from_json(cls, body: object) -> "PartitionMetadata":
         if not isinstance(body, dict):
             raise TypeError("a partition is an object")
+        unverified = None
+        if "u" in body:
+            manifest, start, end = convert(body["u"], tuple[str, int, int])
+            unverified = Archive(manifest=manifest, start_offset=start, end_offset=end)
         return cls(
             index=integer(body["i"]),
             log_id=integer(body["log"]),
@@ -185,6 +193,7 @@ class PartitionMetadata:
             revision=integer(body.get("n", 0)),
             forced=integers(body.get("f", [])),
             given_up=integers(body.get("g", [])),
+            unverified_archive=unverified,
         )
 
 
@@ -318,11 +327,13 @@ class ForcedPartition(Struct, frozen=True, kw_only=True, array_like=True, forbid
     """The first leader's epoch. If the partition restarts empty, it exceeds any epoch that clients may know."""
 
 
-class ReplicasForced(Struct, frozen=True, kw_only=True, rename={"topic_id": "id"}):
+class ReplicasForced(Struct, frozen=True, kw_only=True, omit_defaults=True, rename={"topic_id": "id"}):
     """An operator's unsafe recovery: partitions continue without the majority of their replicas."""
 
     topic_id: UUID
     partitions: tuple[ForcedPartition, ...]
+    keeps_archives: bool = False
+    """Whether archives become unverified. Earlier releases forgot them, and their logs may have diverged since."""
 
 
 class PartitionsDisabled(Struct, frozen=True, kw_only=True, rename={"topic_id": "id"}):
@@ -464,7 +475,7 @@ class Topics:
                 topic = self.by_id[TopicId(record.topic_id)]
                 partitions = list(topic.partitions)
                 for index, archive in record.partitions:
-                    partitions[index] = replace(partitions[index], archive=archive)
+                    partitions[index] = _with_archive(partitions[index], archive)
                 self._store(replace(topic, partitions=tuple(partitions)))
             case LogIdsUsed():
                 self.next_log_id = max(self.next_log_id, record.next_log_id)
@@ -536,13 +547,18 @@ class Topics:
         for recovery in record.partitions:
             old = partitions[recovery.index]
             self._count_replicas(topic.name, (old,), -1)
+            archive = old.archive or old.unverified_archive
+            is_kept = bool(
+                record.keeps_archives and archive and archive.manifest and READ_REPLICA not in topic.configs
+            )
             partitions[recovery.index] = replace(
                 old,
                 log_id=recovery.log_id,
                 leader_epoch=recovery.leader_epoch,
                 # The log may now differ from the archive; its leader compares them. A read replica has no log.
                 archive=old.archive if READ_REPLICA in topic.configs else None,
-                returned_end=0,
+                unverified_archive=archive if is_kept else None,
+                returned_end=old.returned_end if is_kept else 0,
                 leader=recovery.replicas[0],
                 replicas=recovery.replicas,
                 isr=recovery.replicas,
@@ -610,3 +626,10 @@ def _log_id_ranges(topic: TopicMetadata) -> list[DeletedLogs]:
         else:
             ranges.append([log_id, log_id])
     return [DeletedLogs(topic=topic.name, first=first, last=last) for first, last in ranges]
+
+
+def _with_archive(partition: PartitionMetadata, archive: Archive) -> PartitionMetadata:
+    if partition.unverified_archive is None:
+        return replace(partition, archive=archive)
+    returned_end = min(partition.returned_end, archive.end_offset)
+    return replace(partition, archive=archive, unverified_archive=None, returned_end=returned_end)

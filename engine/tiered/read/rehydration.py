@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING
 
 from engine.base.errors import OperatingError
 from engine.base.tasks import TaskSet, settle
+from engine.controller.decisions.commands import ArchiveChange, ArchivePartitions
+from engine.model.ids import TopicId
 from engine.partition.errors import PartitionError
 from engine.tiered.conditions import REHYDRATION_FAILED, REHYDRATION_SKIPPED
 from engine.tiered.find_topic import newest_name
@@ -24,6 +26,7 @@ from engine.wire.error_codes import ErrorCode
 from engine.wire.restored_batches import restored_batches
 
 if TYPE_CHECKING:
+    from engine.controller.runtime import Controller
     from engine.objectstore.store import ObjectStore
     from engine.partition.manager import PartitionManager
     from engine.partition.partition import Partition
@@ -54,8 +57,13 @@ class Rehydrator:
     """The background task that downloads the missing records of recovered compacted partitions."""
 
     def __init__(
-        self, partitions: "PartitionManager", reads: "ArchivedReads", store: Callable[[], "ObjectStore"]
+        self,
+        controller: "Controller",
+        partitions: "PartitionManager",
+        reads: "ArchivedReads",
+        store: Callable[[], "ObjectStore"],
     ) -> None:
+        self._controller = controller
         self._store = store
         self._partitions = partitions
         self._reads = reads
@@ -94,6 +102,7 @@ class Rehydrator:
     async def _rehydrate(self, partition: "Partition") -> None:
         log = partition.log
         while partition in self._partitions.incomplete and log.end_offset < log.archived_offset:
+            await self._reinstate_archive(partition)
             start = log.end_offset
             batches = await self._download(partition, start)
             if log.end_offset != start:
@@ -108,6 +117,22 @@ class Rehydrator:
                 log.end_offset,
             )
             self._partitions.complete(partition)
+
+    async def _reinstate_archive(self, partition: "Partition") -> None:
+        """Record the archive from before an unsafe recovery. A log that was never served cannot differ from it."""
+        topic = self._controller.topic_by_id.get(TopicId(partition.topic_id))
+        if topic is None:
+            return
+        log, metadata = partition.log, topic.partitions[partition.topic_partition.partition]
+        if metadata.unverified_archive is not None and log.end_offset < metadata.returned_end:
+            change = ArchiveChange(
+                topic_id=topic.topic_id,
+                partition=metadata.index,
+                log_id=log.log_id,
+                replaces="",
+                archive=metadata.unverified_archive,
+            )
+            await self._controller.execute(ArchivePartitions(changes=(change,)))
 
     async def _download(self, partition: "Partition", start: int) -> list[bytearray]:
         """Return the batches to append at `start`: empty ones for deleted records, or a lost object that may be skipped."""

@@ -27,6 +27,7 @@ from engine.partition.timestamps import (
     LATEST_TIERED,
     MAX_TIMESTAMP,
     ListedOffset,
+    require_local_search,
 )
 from engine.storage.epochs import EpochCache
 from engine.storage.errors import CorruptFile, StorageError
@@ -226,6 +227,7 @@ class ArchivedReads:
     ) -> ListedOffset:
         location = self._locate_archive(partition)
         if location is None or not location.manifest:  # an empty partition of a read replica has none
+            require_local_search(partition, timestamp)
             return await partition.list_offset(timestamp, isolation, run=run)
         if timestamp in {LATEST_TIERED, EARLIEST_PENDING_UPLOAD}:
             offset = location.end_offset - (timestamp == LATEST_TIERED)

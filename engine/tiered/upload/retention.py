@@ -57,7 +57,9 @@ async def apply_retention(job: Job) -> None:
     if start <= manifest.start_offset:
         return
     confirm = job.context.recorder.confirm
-    if (confirm is None or await confirm()) and log.config == config:
+    is_confirmed = (confirm is None or await confirm()) and log.config == config
+    # The confirmation may have revealed a new transform.
+    if is_confirmed and start <= led.limits.removable_below(log, Removal.REMOTE_RETENTION):
         led.limits.report_overrun(log, Removal.REMOTE_RETENTION, start)
         archive.manifest = await job.start_at(manifest, start)
         archive.is_changed = True

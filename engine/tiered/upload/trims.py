@@ -7,6 +7,7 @@ uploaded or not. Leaders and the manifest in the bucket follow that record. Load
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
+from engine.controller.errors import ControllerTimeout
 from engine.controller.tables.topics import READ_REPLICA, Archive
 from engine.model.ids import TopicId
 
@@ -33,10 +34,15 @@ class Trims:
         topic = self._controller.topic_by_id.get(TopicId(partition.topic_id))
         if topic is None or READ_REPLICA in topic.configs or offset <= 0:
             return
-        # Without a recorded manifest, a trim below the local start has deleted nothing.
-        is_uploading = log.config.remote_write and offset >= log.local_start_offset
-        if topic.partitions[index].archive is None and not is_uploading:
-            return
+        metadata, is_local = topic.partitions[index], offset >= log.local_start_offset
+        if metadata.unverified_archive is not None:
+            if not is_local:  # a record without a manifest would give up the archive's later records
+                raise ControllerTimeout(
+                    "the partition's archive has not been read since its unsafe recovery: "
+                    "repeat the trim when the bucket is available"
+                )
+        elif metadata.archive is None and not (log.config.remote_write and is_local):
+            return  # without a recorded manifest, a trim below the local start has deleted nothing
         await self._controller.raise_archive_start(partition.topic_id, index, log.log_id, offset)
         if self.upload is not None:
             await self.upload(log.log_id, offset)

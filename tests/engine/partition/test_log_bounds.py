@@ -1,6 +1,9 @@
 """Replicas agree on what is deleted, whichever of them can read from object storage."""
 
+import pytest
+
 from engine.model.topic_config import TopicConfig
+from engine.storage.bounds import LogBounds
 from tests.support.brokers.replicas import batch
 from tests.support.waiting import until
 
@@ -22,8 +25,8 @@ async def archived_records(cluster):
 def test_leader_without_remote_reads_frees_follower_disks_and_deletes_nothing(with_cluster):
     async def scenario(cluster):
         leader, follower = await archived_records(cluster)
-        leader.partition.log.drop_before(4)
         leader.partition.configure(TopicConfig())
+        leader.partition.log.delete_before(4)  # as its retention does
         assert leader.partition.log_start_offset == 4
         await until(lambda: follower.partition.log.saved_start_offset == 4)
         leader.partition.group.transfer_leadership(follower.node_id)
@@ -31,6 +34,13 @@ def test_leader_without_remote_reads_frees_follower_disks_and_deletes_nothing(wi
         assert follower.partition.log_start_offset == 0
 
     with_cluster(scenario)
+
+
+@pytest.mark.parametrize(
+    ("local_start", "remote_read", "start"), [(5, True, 1), (5, False, 1), (6, True, 1), (6, False, 6)]
+)
+def test_without_remote_reads_an_archive_counts_until_retention_passes_it(local_start, remote_read, start):
+    assert LogBounds(local_start, 1, 5).start_offset(remote_read=remote_read) == start
 
 
 def test_committed_trim_outlasts_an_older_record_of_the_archive(with_cluster):

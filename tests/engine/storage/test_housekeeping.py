@@ -101,7 +101,7 @@ async def test_archived_records_leave_this_disk_and_stay_readable_for_clients(tm
     await storage.housekeep()
     assert (log.start_offset, log.local_start_offset) == (local - 1, 10), "the last ones were not archived"
     log.set_config(TopicConfig(segment_bytes=300, retention_ms=60_000, remote_write=True))
-    assert log.start_offset == 10, "nobody reads from object storage"
+    assert log.start_offset == local - 1, "switching remote reads off hides nothing"
     await storage.housekeep()
     assert log.local_start_offset == 10, "the last ones are nowhere else"
     log.set_config(TopicConfig(segment_bytes=300, retention_ms=60_000))

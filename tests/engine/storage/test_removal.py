@@ -1,4 +1,4 @@
-"""Every kind of removal waits for a topic's table, and reports it when it stops waiting."""
+"""Every kind of removal waits for a topic's table and transforms, and reports it when it stops waiting."""
 
 from dataclasses import replace
 
@@ -51,4 +51,31 @@ async def test_uploaded_records_wait_until_the_table_writes_or_skips_them(tmp_pa
     storage.removal.set_table_offsets({1: 1})
     assert storage.removal.removable_below(log, Removal.UNMOUNT) == 1
     assert storage.removal.removable_below(log, Removal.REMOTE_RETENTION) == 1
+    await storage.close()
+
+
+@pytest.mark.parametrize("config", [RETAINED, COMPACTED], ids=["retention", "compaction"])
+@pytest.mark.parametrize("release", ["processed", "deleted", "full disk"])
+async def test_records_stay_for_a_transform_without_a_time_limit(tmp_path, config, release):
+    storage, clock, log = await half_expired(tmp_path, replace(config, has_table=False))
+    storage.removal.transform_offset = lambda _log: 0
+    for _ in range(3):
+        await storage.housekeep()
+        clock.advance(TABLE_WAIT_S_MAX)
+    assert len(records_of(log)) == 4
+    waiting = [each.kind.name for each in TABLE.active()]
+    assert waiting == (["retention_awaits_transform"] if config is RETAINED else [])
+    storage.removal.transform_offset = lambda _log: {"processed": 4, "deleted": None, "full disk": 0}[release]
+    await storage.housekeep(authority=Authority(is_full=release == "full disk"))
+    assert len(records_of(log)) < 4
+    reported = [each.kind.name for each in TABLE.active()]
+    assert reported == (["transform_wait_abandoned"] if release == "full disk" else [])
+    await storage.close()
+
+
+async def test_retention_without_remote_reads_does_not_leave_the_archived_copies_readable(tmp_path):
+    storage, _, log = await half_expired(tmp_path, replace(CONFIG, remote_write=True))
+    log.set_archive(0, 4)
+    await storage.housekeep()
+    assert log.start_offset == log.local_start_offset == 2
     await storage.close()

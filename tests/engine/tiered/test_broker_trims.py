@@ -126,7 +126,7 @@ def test_trim_below_the_local_start_deletes_only_the_requested_records(broker, b
         [ConfigResource("topic", "unread", incremental_configs=[entry])]
     ).values()
     altered.result(60)
-    wait_until(lambda: list_offset(admin, "unread", OffsetSpec.earliest()) > 60, "the bucket is not read")
+    assert list_offset(admin, "unread", OffsetSpec.earliest()) == 0
     trim(broker, "unread", 60)
     wait_until(lambda: bucket.manifest("unread").start_offset > 0, "the trim is uploaded")
     assert bucket.manifest("unread").start_offset == 60

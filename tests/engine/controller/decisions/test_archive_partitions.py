@@ -3,6 +3,8 @@
 from dataclasses import replace
 from uuid import UUID
 
+import pytest
+
 from engine.controller.decisions.commands import (
     AlterTopicConfigs,
     ArchiveChange,
@@ -21,7 +23,7 @@ from engine.controller.decisions.commands import (
 from engine.controller.decisions.decide import decide
 from engine.controller.decisions.limits import Limits
 from engine.controller.tables.features import ClusterVersionSet
-from engine.controller.tables.topics import Archive, ArchiveOrigin
+from engine.controller.tables.topics import Archive, ArchiveOrigin, PartitionMetadata, ReplicasForced
 from engine.controller.tables.versions import SUPPORTED
 from engine.model.topic_config import TopicConfig
 from tests.engine.controller.helpers import execute_and_verify
@@ -181,11 +183,23 @@ def test_archive_start_offset_never_decreases(brokers):
     assert archive == Archive(manifest="m2", start_offset=7, end_offset=20)
 
 
-def test_recovery_without_survivors_clears_the_archive(brokers):
+@pytest.mark.parametrize("is_earlier_record", [False, True])
+def test_unsafe_recovery_leaves_the_archive_unverified_until_the_next_manifest(brokers, is_earlier_record):
     state = cluster(brokers)
-    execute_and_verify(state, ArchivePartitions(changes=(change(state, "", "m1"),)))
-    execute_and_verify(state, ForceRecovery(partitions=(("t", 1),), terms=(3,), dead=(0,), alive=(1,)))
-    assert current_manifest(state) is None
+    first = change(state, "", "m1")
+    execute_and_verify(state, ArchivePartitions(changes=(first,)))
+    command = ForceRecovery(partitions=(("t", 1),), terms=(3,), dead=(0,), alive=(1,))
+    if is_earlier_record:
+        (record,) = decide(state, command, Limits()).records
+        state.replay(ReplicasForced(topic_id=record.topic_id, partitions=record.partitions))
+    else:
+        execute_and_verify(state, command)
+    partition = state.topics.by_id[TOPIC].partitions[1]
+    assert partition.archive is None
+    assert partition.unverified_archive == (None if is_earlier_record else first.archive)
+    assert PartitionMetadata.from_json(partition.to_json()) == partition
+    execute_and_verify(state, ArchivePartitions(changes=(change(state, "", "m2"),)))
+    assert state.topics.by_id[TOPIC].partitions[1].unverified_archive is None
 
 
 def test_restored_compacted_topic_downloads_its_archived_records(brokers):
