@@ -1,4 +1,4 @@
-"""The conditions of data transforms. A stopped transform needs none: its status has the error."""
+"""The conditions of data transforms. One that stops at a failing record needs none: its status has the error."""
 
 import logging
 from functools import partial
@@ -19,10 +19,10 @@ RECORDS_FAILING = _kind(
 )
 INPUT_DELETED = _kind(
     name="transform_input_deleted",
-    summary="records of {subject} were deleted before they were transformed",
-    fix="raise the topic's retention.ms or retention.bytes (rpk topic alter-config), and check the lag in rpk transform list",
+    summary="a transform has stopped, because records of {subject} were deleted before it processed them",
+    fix="rpk transform resume NAME continues without them",
     resource="topic",
-    expires_s=600.0,
+    after_s=10.0,  # the previous leader may still commit offsets beyond them
 )
 COMMIT_FAILED = _kind(
     name="transform_commit_failed",

@@ -7,13 +7,14 @@ manager is idle until the controller's metadata or a leadership changes.
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
 from engine.base.clock import Clock
 from engine.base.errors import OperatingError
 from engine.client.client import Client
+from engine.client.next_record import CommittedRange
 from engine.controller.runtime import Controller
 from engine.controller.tables.records import Record
 from engine.controller.tables.snapshot import SnapshotPart
@@ -28,6 +29,7 @@ from engine.transforms.budget import Budget
 from engine.transforms.code import Code, Language, Limits
 from engine.transforms.code_store import CodeStore
 from engine.transforms.fork_client import ForkClient
+from engine.transforms.input_holds import InputHolds
 from engine.transforms.log_topic import TransformLogs
 from engine.transforms.offsets import CommittedOffsets, OffsetKey
 from engine.transforms.on_write import OnWrite, result_bytes_max
@@ -109,6 +111,8 @@ class TransformManager:
         self.code = CodeStore(client, self._ensure_topic, partitions.worker)
         self.offsets = CommittedOffsets(client, self._ensure_topic, lambda: settings().commit_interval_s)
         self.logs = TransformLogs(client, self._ensure_topic, clock, int(controller.node_id), settings)
+        self._holds = InputHolds(controller, partitions, self.offsets)
+        partitions.removal.transform_offset = self._holds.needed_from
         self._context = ProcessorContext(
             client=client,
             offsets=self.offsets,
@@ -125,6 +129,7 @@ class TransformManager:
         self._changed = asyncio.Event()
         self._cleanup_timer: asyncio.TimerHandle | None = None
         self._cleanup_task: asyncio.Task[None] | None = None
+        self._holds_task: asyncio.Task[None] | None = None
         self._task: asyncio.Task[None] | None = None
 
     async def _start_worker(self, code: Code, limits: Limits) -> Running:
@@ -154,7 +159,9 @@ class TransformManager:
         self._partitions.on_leadership.append(self._on_leadership)
         self.offsets.start()
         self.logs.start()
-        self._task = asyncio.get_running_loop().create_task(self._reconcile_loop(), name="transforms")
+        loop = asyncio.get_running_loop()
+        self._task = loop.create_task(self._reconcile_loop(), name="transforms")
+        self._holds_task = loop.create_task(self._holds.follow_commits(), name="input of transforms")
         self.schedule_reconcile()
 
     async def close(self) -> None:
@@ -163,7 +170,7 @@ class TransformManager:
         self._partitions.on_leadership.remove(self._on_leadership)
         if self._cleanup_timer is not None:
             self._cleanup_timer.cancel()
-        for task in (self._task, self._cleanup_task):
+        for task in (self._task, self._cleanup_task, self._holds_task):
             if task is not None:
                 task.cancel()
                 await asyncio.wait([task])
@@ -339,25 +346,50 @@ class TransformManager:
         Timestamps are unreliable for this, because producers can set them in the past or the future. They
         remain the fallback for partitions whose leader does not respond. Raises `OperatingError`.
         """
-        topic, count = transform.input_topic, self._context.partition_count(transform.input_topic)
+        async for index, range_ in self._input_ranges(transform):
+            if isinstance(range_, OperatingError):
+                logger.info("transform %s: %s/%d: %s", transform.name, transform.input_topic, index, range_)
+            else:
+                self._advance(transform, index, max(range_.end_offset - records_back, range_.start_offset))
+        await self.offsets.commit()
+
+    async def skip_deleted_input(self, transform: Transform) -> list[str]:
+        """Commit offsets after the input that was deleted unread, and describe it. Raises `OperatingError`."""
+        await self.offsets.load()
+        notes = []
+        async for index, range_ in self._input_ranges(transform):
+            partition = f"{transform.input_topic}/{index}"
+            known = [offset for offset in self._committed(transform, index) if offset is not None]
+            if isinstance(range_, OperatingError):
+                notes.append(f"{partition} was not checked for deleted records: {range_}")
+            elif known and min(known) < range_.start_offset:
+                self._advance(transform, index, range_.start_offset)
+                gap = f"offsets {min(known)} to {range_.start_offset - 1}"
+                notes.append(f"the transform skips {gap} of {partition}, which were deleted")
+        await self.offsets.commit()
+        return notes
+
+    def _advance(self, transform: Transform, index: int, offset: int) -> None:
+        source = self._partitions.get(transform.input_topic, index)
+        for output in range(len(transform.output_topics)):
+            self.offsets.note(OffsetKey(transform.transform_id, index, output), offset, source)
+
+    async def _input_ranges(
+        self, transform: Transform
+    ) -> AsyncIterator[tuple[int, CommittedRange | OperatingError]]:
+        """Yield each input partition's index with its offsets, or with its leader's error."""
+        topic, client = transform.input_topic, self._context.client
+        count = self._partition_count(topic)
         for first in range(0, count, CONCURRENT_REQUESTS):
             indexes = range(first, min(first + CONCURRENT_REQUESTS, count))
-            client = self._context.client
             ranges = await asyncio.gather(
                 *(client.committed(topic, index, timeout_ms=LOAD_TIMEOUT_MS) for index in indexes),
                 return_exceptions=True,
             )
             for index, range_ in zip(indexes, ranges, strict=True):
-                if isinstance(range_, OperatingError):
-                    logger.info("transform %s: %s/%d: %s", transform.name, topic, index, range_)
-                    continue
-                if isinstance(range_, BaseException):
+                if isinstance(range_, BaseException) and not isinstance(range_, OperatingError):
                     raise range_
-                start = max(range_.end_offset - records_back, range_.start_offset)
-                source = self._partitions.get(topic, index)
-                for output in range(len(transform.output_topics)):
-                    self.offsets.note(OffsetKey(transform.transform_id, index, output), start, source)
-        await self.offsets.commit()
+                yield index, range_
 
     # ---- status and metrics
 

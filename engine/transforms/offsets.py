@@ -66,6 +66,8 @@ class CommittedOffsets:
         self._ensure = ensure
         self._interval_s = interval_s
         self._offsets: dict[OffsetKey, int] = {}
+        self._stored: dict[OffsetKey, int] = {}
+        """The offsets that were read from the topic, from which any other broker would resume."""
         self._read_offset = 0
         """Next offset to read from the offsets topic."""
         self._reading = asyncio.Lock()
@@ -110,14 +112,19 @@ class CommittedOffsets:
         offset_key = _parse_key(key)
         if offset_key is None:
             return
-        if value is None:
-            self._offsets.pop(offset_key, None)
-        elif value.isdigit():
-            self._offsets[offset_key] = max(self._offsets.get(offset_key, 0), int(value))
+        for offsets in (self._offsets, self._stored):
+            if value is None:
+                offsets.pop(offset_key, None)
+            elif value.isdigit():
+                offsets[offset_key] = max(offsets.get(offset_key, 0), int(value))
 
     def get(self, offset_key: OffsetKey) -> int | None:
         """Return the next input offset as of the last `load`, or None if none is committed."""
         return self._offsets.get(offset_key)
+
+    def stored(self, offset_key: OffsetKey) -> int | None:
+        """Like `get`, but without this shard's progress since the last `load`, which a crash can lose."""
+        return self._stored.get(offset_key)
 
     def items(self) -> Iterator[tuple[OffsetKey, int]]:
         """Yield all known offsets, sorted by key."""
@@ -167,6 +174,7 @@ class CommittedOffsets:
                 await self._write(dict.fromkeys(chunk))
                 for offset_key in chunk:
                     self._offsets.pop(offset_key, None)
+                    self._stored.pop(offset_key, None)
                     self._pending.pop(offset_key, None)
         return len(stale)
 

@@ -56,6 +56,8 @@ RECORD_ERRORS = frozenset(
 )
 RETRY_S, RETRY_S_MAX = 1.0, 60.0
 """Initial and maximum retry backoff; it doubles with each consecutive failure."""
+GAP_CHECK_S = 1.0
+"""Interval at which a processor that has stopped at deleted input checks its committed offsets."""
 DEAD_LETTER_BYTES = 512 * 1024
 """Record bytes per append to the dead-letter topic."""
 RETRY_CPU_SHARE = 0.01
@@ -357,7 +359,8 @@ class Processor:
             await offsets.commit()
             committed = [start if offset is None else offset for offset in committed]
         self._written_upto = [offset for offset in committed if offset is not None]
-        return self._clamp(min(self._written_upto))
+        await self._wait_at_deleted_input()
+        return max(min(*self._written_upto, self.partition.high_watermark), self.partition.log_start_offset)
 
     async def _first_offset(self) -> int:
         """Return the start offset for a transform without committed offsets."""
@@ -377,16 +380,27 @@ class Processor:
         )
         return end if listed.offset < 0 else listed.offset
 
-    def _clamp(self, offset: int) -> int:
-        """Clamp `offset` to the partition's range, and warn if unprocessed records were deleted."""
-        first, end = self.partition.log_start_offset, self.partition.high_watermark
-        if offset < first:
-            text = f"{self.partition.topic_partition}: offsets {offset} to {first - 1} were deleted before they were transformed"
-            INPUT_DELETED.report(
-                self.partition.topic_partition.topic, f"transform {self._transform.name}: {text}"
-            )
-            self._context.logs.note(self._transform.name, WARN, text)
-        return max(min(offset, end), first)
+    async def _wait_at_deleted_input(self) -> None:
+        """Stay stopped while unprocessed records are deleted, until later offsets are committed on a user's request."""
+        topic, name = self.partition.topic_partition.topic, self._transform.name
+        fix = f"rpk transform resume {shlex.quote(name)} continues without them"
+        has_stopped = False
+        while (offset := min(self._written_upto)) < (first := self.partition.log_start_offset):
+            text = f"offsets {offset} to {first - 1} were deleted before they were transformed"
+            failure = Failure(problem=Problem.ERROR, message=f"{text}; {fix}", offset=offset)
+            if self._is_new(failure):
+                self._counters.failures += 1
+                self._context.logs.note(name, ERROR, f"{self._location(failure)}: {failure.message}")
+            self._failure, self._errored, has_stopped = failure, True, True
+            INPUT_DELETED.report(topic, f"transform {name}, partition {self._index}: {text}", fix=fix)
+            await asyncio.sleep(GAP_CHECK_S)
+            self._written_upto = [
+                max(written, self._context.offsets.get(self._offset_key(output)) or 0)
+                for output, written in enumerate(self._written_upto)
+            ]
+        if has_stopped:
+            self._failure, self._errored = None, False
+            INPUT_DELETED.clear(topic)
 
     # ---- reading
 

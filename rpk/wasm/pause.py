@@ -25,6 +25,7 @@ def command(
     """Pause a data transform.
 
     Its offsets are kept: records produced in the meantime are transformed after rpk transform resume.
+    Retention and compaction of its input topic wait for it.
     """
     run = current()
     with connect(run) as admin:

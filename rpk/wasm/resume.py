@@ -24,10 +24,13 @@ def command(
 ) -> None:
     """Resume a data transform.
 
-    It continues from the offsets at which it was paused.
+    A paused transform continues from the offsets at which it was paused. One that is not paused, but has stopped
+    because its input was deleted, continues without those records; a warning names their offsets.
     """
     run = current()
     with connect(run) as admin:
         find_transform(admin, name)
-        admin.transforms.set_paused(name, paused=False)
+        warnings = admin.transforms.set_paused(name, paused=False)
+    for warning in warnings:
+        run.out.warning(warning)
     run.out.done(f'transform "{name}" resumed.', name=name)

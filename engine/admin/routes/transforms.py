@@ -106,10 +106,10 @@ async def deploy(request: Request, transforms: TransformService) -> object:
 
 
 @routes.add("PUT", "/v1/transform/{name:path}/meta", dry_run=True)
-async def update(request: Request, transforms: TransformService) -> None:
-    """Pause or resume a transform, or change its environment or compression."""
+async def update(request: Request, transforms: TransformService) -> object:
+    """Pause or resume a transform, or change its environment or compression. Resuming one that is not paused skips deleted input."""
     body = await read_as(request, Metadata)
-    await transforms.apply(
+    warnings = await transforms.change(
         ChangeTransform(
             name=request.path_params["name"],
             paused=body.is_paused,
@@ -117,6 +117,7 @@ async def update(request: Request, transforms: TransformService) -> None:
             compression=body.compression,
         )
     )
+    return {"warnings": warnings} if warnings else None
 
 
 @routes.add("DELETE", "/v1/transform/{name:path}", dry_run=True)

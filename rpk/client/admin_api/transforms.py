@@ -33,8 +33,10 @@ class Transforms(Area):
         query = {"before_topic": "true"} if before_topic else {}
         return self._client.post(path("transform/deploy"), body, **query)
 
-    def set_paused(self, name: str, *, paused: bool) -> None:
-        self._client.put(path("transform", name, "meta"), {"is_paused": paused})
+    def set_paused(self, name: str, *, paused: bool) -> list[str]:
+        """Pause or resume a transform, and return any warnings."""
+        response = self._client.put(path("transform", name, "meta"), {"is_paused": paused})
+        return [str(warning) for warning in (response or {}).get("warnings", ())]
 
     def delete(self, name: str) -> None:
         self._client.delete(path("transform", name))

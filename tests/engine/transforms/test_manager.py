@@ -37,7 +37,9 @@ def test_only_the_offsets_topic_leader_deletes_offsets_of_deleted_transforms(mon
 
         controller = SimpleNamespace(node_id=0, transforms=transforms, set_cluster_config=catch_up)
         served = {TRANSFORM_OFFSETS: {0: None}} if leads else {}
-        partitions = SimpleNamespace(worker=None, served=lambda topic: served.get(topic, {}))
+        partitions = SimpleNamespace(
+            worker=None, removal=SimpleNamespace(), served=lambda topic: served.get(topic, {})
+        )
         manager = TransformManager(
             controller=controller, partitions=partitions, client=None, clock=None, settings=TransformSettings
         )

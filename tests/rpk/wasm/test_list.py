@@ -1,4 +1,4 @@
-"""Tests of the hints that `rpk transform list` prints for failed and paused transforms."""
+"""Tests of the hints that `rpk transform list` and `resume` print for failed and paused transforms."""
 
 from tests.support.fakes.admin import FakeAdmin
 
@@ -13,6 +13,15 @@ def admin_with(*transforms):
         for name, status in transforms
     ]
     return FakeAdmin(lambda *_: listed)
+
+
+def test_resume_warns_of_the_skipped_offsets(invoke, monkeypatch):
+    listed = [{"name": "mask", "status": []}]
+    admin = FakeAdmin(lambda _path, body, _address: {"warnings": ["skips 0 to 4"]} if body else listed)
+    monkeypatch.setattr("rpk.wasm.resume.connect", lambda _: admin)
+    result = invoke("transform", "resume", "mask")
+    assert result.status == 0
+    assert "warning: skips 0 to 4" in result.stderr
 
 
 def test_list_prints_hints_for_failed_and_paused_transforms(invoke, monkeypatch):
