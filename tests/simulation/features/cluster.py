@@ -151,14 +151,17 @@ class Cluster:
         )
 
     async def set_property(self, name, value):
-        await self.http("PUT", "/v1/cluster_config", {"upsert": {name: value}, "remove": []})
+        await self.set_properties({name: value})
 
-    async def create(self, name, configs, partitions=1):
+    async def set_properties(self, values):
+        await self.http("PUT", "/v1/cluster_config", {"upsert": values, "remove": []})
+
+    async def create(self, name, configs, partitions=1, replicas=None):
         self.sent_configs.update(configs)
         topic = {
             "name": name,
             "num_partitions": partitions,
-            "replication_factor": len(self._founders),
+            "replication_factor": replicas or len(self._founders),
             "configs": config_entries(configs),
         }
         await self.call(ApiKey.CREATE_TOPICS, 5, topics=[topic], accepted=[ErrorCode.TOPIC_ALREADY_EXISTS])

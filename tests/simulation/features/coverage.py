@@ -32,12 +32,12 @@ class Coverage:
     def __str__(self):
         """A table of the number of runs with each pair; a dash marks one that does not apply."""
         columns = (*MODES, *CIRCUMSTANCES)
-        lines = [" ".join([" " * 16, *columns])]
+        lines = [" ".join([" " * 20, *columns])]
         for row in (*OPERATIONS, *MODES):
             cells = (
                 f"{self._pairs[row, each] if (row, each) in PAIRS else '-':>{len(each)}}" for each in columns
             )
-            lines.append(" ".join([f"{row:16}", *cells]))
+            lines.append(" ".join([f"{row:20}", *cells]))
         lines.append(
             f"{len(self._pairs)} of {len(PAIRS)} pairs, {len(self._configs & EXERCISED)} of {len(EXERCISED)} topic configs"
         )

@@ -28,9 +28,7 @@ class Partition:
     keys_in_flight: tuple[bytes, ...] = ()
     trimmed_below: int = 0
     expired_below: int = 0
-    """Retention may have deleted the records below this offset, but only after the table got them."""
-    hidden_below: int = 0
-    """The highest start offset while remote reads were off. Readers in the brokers may have skipped to it."""
+    """Retention may have deleted the records below this offset, but only after the table and the transform got them."""
     table_enabled_at: int = 0
     """The end offset when tables were enabled. Of the earlier records, the table gets the retained ones."""
     drilled: set[int] = field(default_factory=set)

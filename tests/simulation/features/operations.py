@@ -1,6 +1,8 @@
 """The operations. Each changes the cluster, and records in the model what the manual allows it to remove."""
 
 import asyncio
+from contextlib import asynccontextmanager
+from math import inf
 
 from engine.tiered.recovery.backup_uploader import CHANGE_INTERVAL_S
 from engine.wire.api_keys import ApiKey
@@ -22,6 +24,7 @@ ARCHIVED_MODES = (*TIERED_MODES, "cloud")
 UPLOAD_INTERVAL = "cloud_storage_segment_max_upload_interval_sec"
 TIERING_CONFIGS = {name for configs in TIERING for name in configs}
 RESTORE = "/v1/cloud_storage/automated_recovery"
+RECOVERY = {"redpanda.remote.recovery": "true"}
 OPERATIONS = {}
 """Each operation's function, storage modes and weight."""
 
@@ -77,6 +80,18 @@ async def retention(run):
         partition.expired_below = max(partition.expired_below, kept[0].offset if kept else partition.end)
 
 
+@operation()
+async def stop_transform(run):
+    """Remove records while the transform is paused."""
+    has_transform = "transform" in run.features
+    if has_transform:
+        await readers.set_transform_paused(run, paused=True)
+    await run.linger()
+    await run.random.choice((retention, retention, trim))(run)
+    if has_transform:
+        await readers.set_transform_paused(run, paused=False)
+
+
 @operation(TIERED_MODES)
 async def local_retention(run):
     await run.alter({run.random.choice(LOCAL_RETENTION): run.random.choice((1, 3000))})
@@ -106,9 +121,24 @@ async def pause_tiering(run):
     for _ in range(run.random.randint(1, 3)):
         await run.alter({name: "local" if enabled == "tiered" else "false"})
         await run.linger(2)
+        await run.check([run.random.choice(["committed", *sorted(run.features & {"share_group"})])])
         await run.alter({name: enabled})
-    for partition, start in zip(run.topic.partitions, await _local_starts(run), strict=True):
-        partition.hidden_below = max(partition.hidden_below, start)
+
+
+@operation(ARCHIVED_MODES)
+async def pause_object_storage(run):
+    """Switch object storage off, with or without a restart. Tables need it, so they are switched off too."""
+    switches = ("cloud_storage_enabled", "iceberg_enabled")
+    await run.cluster.set_properties(dict.fromkeys(switches, False))
+    await run.cluster.propagate()
+    if run.random.random() < 0.5:
+        await kill_all(run)
+    await run.linger()
+    await run.check(["backlog"])
+    await run.cluster.set_properties(dict.fromkeys(switches, True))
+    await run.cluster.propagate()
+    for partition in run.topic.partitions:
+        partition.table_enabled_at = partition.end
 
 
 @operation()
@@ -165,9 +195,17 @@ async def replace_broker(run):
     cluster = run.cluster
     node = run.random.choice(list(cluster.brokers))
     await cluster.start([max(cluster.brokers) + 1])
-    await cluster.http("PUT", f"/v1/brokers/{node}/decommission")
-    await until(lambda: node not in cluster.metadata.brokers, f"broker {node} is not removed")
+    await _decommission(cluster, node)
     cluster.brokers.pop(node).kill()
+
+
+async def _decommission(cluster, node):
+    async def attempt():
+        if node in cluster.metadata.brokers:
+            await cluster.controller().http("PUT", f"/v1/brokers/{node}/decommission")
+
+    await eventually(attempt)
+    await until(lambda: node not in cluster.metadata.brokers, f"broker {node} is not removed")
 
 
 @operation()
@@ -227,16 +265,57 @@ async def upload_everything(run):
     await run.cluster.set_property(UPLOAD_INTERVAL, INTERVALS[UPLOAD_INTERVAL])
 
 
-@operation(ARCHIVED_MODES)
-async def recover(run):
-    deletions = ("redpanda.remote.delete", "redpanda.iceberg.delete")
+@asynccontextmanager
+async def _deleted_for_recovery(run):
+    """Delete the topic once the bucket has all of it, and yield its name there. The caller recovers it."""
+    deletions, metadata = ("redpanda.remote.delete", "redpanda.iceberg.delete"), run.cluster.metadata
+    remote = metadata.topics[TOPIC].remote(metadata.cluster_uuid)
     async with run.detached():
         await run.alter(dict.fromkeys(deletions, "false"))
         await upload_everything(run)
         await run.cluster.delete(TOPIC)
-        await run.cluster.create(TOPIC, {"redpanda.remote.recovery": "true"}, -1)
+        yield remote
         await run.alter(dict.fromkeys(deletions, "true"))
         run.topic.keeps_table = True
+
+
+@operation(ARCHIVED_MODES)
+async def recover(run):
+    async with _deleted_for_recovery(run):
+        await run.cluster.create(TOPIC, RECOVERY, -1)
+
+
+async def unsafe_recover(cluster, dead):
+    """Recover the topic's partitions that have a replica on one of the `dead` brokers."""
+    lost = [
+        {"ntp": {"ns": "kafka", "topic": TOPIC, "partition": each.index}}
+        for each in cluster.metadata.topics[TOPIC].partitions
+        if set(dead) & set(each.holders)
+    ]
+    request = {"dead_nodes": dead, "partitions_to_force_recover": lost}
+    await cluster.http("POST", "/v1/partitions/force_recover_from_nodes", request)
+
+
+@operation(("tiered_compacted", "newly_compacted"), weight=2)
+async def lose_majority(run):
+    """Run `unsafe-recover` during a download. The topic has two replicas, so that no other loses its majority."""
+    cluster, bucket = run.cluster, run.environment.bucket
+    async with _deleted_for_recovery(run) as remote:
+        folder = remote.partition(0).segments_folder
+        stall = run.random.choice([folder, *sorted(key for key in bucket.objects if key.startswith(folder))])
+        bucket.fail(stall, inf)
+        await cluster.create(TOPIC, RECOVERY, -1, replicas=2)
+        await cluster.start([max(cluster.brokers) + 1])
+        await run.linger()
+        await _moves_finished(run)
+        node = run.random.choice(cluster.metadata.topics[TOPIC].partitions[0].replicas)
+        cluster.brokers.pop(node).kill()
+        bucket.fail(stall, run.random.uniform(0, 30))
+        await unsafe_recover(cluster, [node])
+        await _decommission(cluster, node)
+        await _moves_finished(run)
+        await cluster.alter(TOPIC, {"replication.factor": 3})
+        await _moves_finished(run)
 
 
 @operation(ARCHIVED_MODES)
@@ -291,7 +370,7 @@ async def drill(run):
     # A pending drop spares a table to which another cluster has written meanwhile.
     run.topic.inherits_table |= readers.table_rows(run)[1] > 0
     starts = await _local_starts(run)
-    await _read_elsewhere(run, {"redpanda.remote.recovery": "true"})
+    await _read_elsewhere(run, RECOVERY)
     for partition, start in zip(run.topic.partitions, starts, strict=True):
         partition.drilled.update(range(start, partition.end))
     run.topic.keeps_table = True

@@ -107,6 +107,21 @@ async def offsets(run, partition):
             )
 
 
+async def backlog(run, partition):
+    """Fetch the oldest record once. An error that makes a group reset its offset would lose it."""
+    for record in run.topic.required(partition, 0, partition.stable_end)[:1]:
+        partitions = [{"partition": partition.index, "fetch_offset": record.offset, "partition_max_bytes": 1}]
+        response = await run.cluster.call(
+            ApiKey.FETCH,
+            11,
+            to=(TOPIC, partition.index),
+            accepted=[ErrorCode.OFFSET_OUT_OF_RANGE, ErrorCode.KAFKA_STORAGE_ERROR],
+            topics=[{"topic": TOPIC, "partitions": partitions}],
+        )
+        if response.responses[0].partitions[0].error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
+            raise Violation(f"partition {partition.index}: offset {record.offset} counts as deleted")
+
+
 async def proxy(run, partition):
     got, offset, end = [], partition.retained_from, partition.stable_end
 
@@ -185,13 +200,20 @@ async def share_group(run, partition):
     partition.check(got, run.topic.required(partition, partition.attached_at, end), repeats=True)
 
 
+async def set_transform_paused(run, *, paused):
+    await run.cluster.http("PUT", "/v1/transform/copy/meta", {"is_paused": paused})
+
+
 async def transform(run, partition):
+    """Neither retention nor compaction excuses a missing record."""
     prefix, end = b"%d/%d/" % (run.topic.generation, partition.index), partition.stable_end
 
     async def attempt():
+        if partition.trimmed_below > partition.attached_at:
+            await set_transform_paused(run, paused=False)  # accepts the gap that a trim may have left
         records = await fetch(run.cluster, OUTPUT, 0, 0, await run.cluster.list_offset(OUTPUT, 0, LATEST))
         got = [(int(r.headers[0][1]), r.key, r.value) for r in records if r.key.startswith(prefix)]
-        required = run.topic.required(partition, max(partition.attached_at, partition.hidden_below), end)
+        required = partition.committed(max(partition.attached_at, partition.trimmed_below), end)
         _require_progress(got, required)
         partition.check(got, required, repeats=True)
 
@@ -231,7 +253,7 @@ def table_rows(run):
 
 async def table(run, partition):
     """Neither retention nor compaction excuses a missing row."""
-    start, end = max(partition.trimmed_below, partition.hidden_below), partition.stable_end
+    start, end = partition.trimmed_below, partition.stable_end
     required = run.topic.required(partition, start, min(end, partition.table_enabled_at))
     required += partition.committed(max(start, partition.table_enabled_at), end)
 
@@ -277,4 +299,4 @@ FEATURE_READERS = {
     "table": table,
 }
 """The readers that a run has only with the feature of the same name."""
-READERS = CONSUMERS | FEATURE_READERS
+READERS = CONSUMERS | FEATURE_READERS | {"backlog": backlog}

@@ -10,7 +10,7 @@ from engine.base.conditions import TABLE
 from engine.wire.api_keys import ApiKey
 from tests.simulation.features.cluster import until
 from tests.simulation.features.model import TOPIC
-from tests.simulation.features.operations import upload_everything
+from tests.simulation.features.operations import unsafe_recover, upload_everything
 from tests.simulation.features.run import Run
 from tests.support.seeds import FIRST_SEED
 
@@ -123,43 +123,38 @@ def test_hint_for_a_lost_object_costs_only_its_records(brokers):
     run.environment.run(main)
 
 
-@pytest.mark.parametrize("is_forced", [False, True])
-def test_ways_out_of_a_majority_lost_during_the_download(is_forced):
-    """The procedures of docs/reference/recovery-limits.md, before and after `unsafe-recover`."""
+@pytest.mark.parametrize("survivors", [1, 0])
+@pytest.mark.parametrize("is_stalled", [True, False])
+def test_unsafe_recovery_keeps_the_recovered_records(is_stalled, survivors):
     run = Run(FIRST_SEED)
 
     async def main():
         await compacted_topic(run, 3)
         cluster, objects = run.cluster, run.environment.bucket.objects
+        await cluster.set_property("partition_autobalancing_mode", "off")
         leader = await recover(run, is_downloaded=False)
         partitions = leader.cluster.partitions
         manifest = await partitions.archived.manifest(partitions.replica(TOPIC, 0))
         key = manifest.partition.segment_key(manifest.segments[len(manifest.segments) // 2].name)
-        withheld = objects.pop(key)
+        withheld = objects.pop(key) if is_stalled else objects[key]
         await cluster.start([3, 4])  # the controller keeps its majority
         await asyncio.sleep(60)
         dead = [node for node in range(3) if node != leader.node]
+        if not survivors:
+            partitions = [{"partition_index": 0, "replicas": dead}]
+            await cluster.call(
+                ApiKey.ALTER_PARTITION_REASSIGNMENTS, 0, topics=[{"name": TOPIC, "partitions": partitions}]
+            )
+            await asyncio.sleep(20)
         for node in dead:
             cluster.brokers.pop(node).kill()
         await asyncio.sleep(20)
         objects[key] = withheld
-        earlier = set(objects)
-        if is_forced:
-            lost = [{"ntp": {"ns": "kafka", "topic": TOPIC, "partition": 0}}]
-            request = {"dead_nodes": dead, "partitions_to_force_recover": lost}
-            await cluster.http("POST", "/v1/partitions/force_recover_from_nodes", request)
-            await until(lambda: "archive_ahead" in conditions(), "the loss is not reported")
-            await asyncio.sleep(60)
-            assert 0 < await cluster.list_offset(TOPIC, 0, -1) < manifest.end_offset
-
-        await cluster.alter(TOPIC, {"redpanda.remote.delete": "false"})
-        await cluster.delete(TOPIC)
-        await until(lambda: not cluster.metadata.state.purges.by_id, "the topic is not released")
-        for key in set(objects) - earlier:
-            if is_forced and key.startswith(manifest.partition.manifests_folder):
-                del objects[key]
-        await cluster.create(TOPIC, {"redpanda.remote.recovery": "true"}, -1)
+        await unsafe_recover(cluster, dead)
+        await asyncio.sleep(30)
+        assert await cluster.list_offset(TOPIC, 0, -1) == manifest.end_offset
         await run.check(["offsets", "committed"])
+        assert "archive_ahead" not in conditions()
 
     run.environment.run(main)
 
