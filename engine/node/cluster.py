@@ -328,10 +328,14 @@ class Cluster:
 
     async def _on_directory_copy(self, recorded_age: int | None, log_ids: Collection[int]) -> None:
         """Handle a copied data directory. `recorded_age` is None unless the cluster knows that it is outdated."""
+        lost, logs = self._storage.lost, self._storage.logs.keys()
+        if lost.is_copy:
+            doubtful = {*log_ids} - logs if recorded_age is None else {*log_ids, *logs}
+            lost.mark_copied(doubtful - {CONTROLLER_LOG_ID})
         if recorded_age is not None:
             await self._on_older_directory_copy(recorded_age, log_ids)
-        if self._storage.lost.is_copy:
-            await self._storage.lost.confirm_copy(set(log_ids).difference(self._storage.logs))
+        if lost.is_copy:
+            await lost.confirm_copy()
 
     async def _on_older_directory_copy(self, age: int, log_ids: Collection[int]) -> None:
         """Handle a data directory restored from an older copy: its replicas must catch up before they may vote."""
@@ -356,7 +360,8 @@ class Cluster:
             self._storage.age,
             recorded_age,
         )
-        if self.log.partition.group is not None:
+        # `MetadataCheck` has a copy of the files wait for all voters instead, which may all be copies.
+        if self.log.partition.group is not None and not self._storage.lost.is_copy:
             self.log.partition.group.mark_log_lost()
 
     async def _advance_directory_age(self) -> None:

@@ -5,13 +5,16 @@ The log is untrusted, and withholds even its restricted vote until the other rep
 | the other replicas | result |
 |---|---|
 | one has a leader or an original, complete log | it stays untrusted, and is replaced like any lost log |
+| one has a longer log that this replica's election would ignore | the same: the operator decides |
 | all have responded, and none has such a log | it becomes unverified, so all replicas together elect the longest log |
 """
 
 import asyncio
 import logging
 from collections import defaultdict
+from collections.abc import Mapping
 from enum import IntEnum
+from itertools import chain, repeat
 from typing import TYPE_CHECKING
 
 from engine.base.tasks import BackgroundTask
@@ -19,6 +22,7 @@ from engine.model.ids import NodeId
 from engine.raft.integrity import Event
 from engine.raft.refill import GROUPS_MAX, INTERVAL_S, TIMEOUT_MS
 from engine.rpc.errors import RpcError
+from engine.rpc.messages import LogSummary
 from engine.rpc.methods import Method
 from engine.rpc.network import Network
 
@@ -36,6 +40,23 @@ class LogOrigin(IntEnum):
     ORIGINAL = 1
     """It is complete and no copy, or it has a leader."""
     DOUBTFUL = 2
+    """It is a copy or unverified, and votes only for a log that is at least as long."""
+    LOST = 3
+    """It votes without comparing the logs."""
+
+
+_UNKNOWN = LogSummary(LogOrigin.UNKNOWN)
+
+
+def _end(group: "GroupState") -> tuple[int, int, int]:
+    log = group.core.log
+    return log.last_term, log.end.offset, log.end.marks
+
+
+def _outranks(other: LogSummary, node: NodeId, group: "GroupState") -> bool:
+    """Return whether electing the copy in `group` could lose entries that `node` has."""
+    would_refuse = other.origin == LogOrigin.DOUBTFUL and node in group.configuration.voters
+    return other.origin == LogOrigin.ORIGINAL or (not would_refuse and other[1:] > _end(group))
 
 
 class CopiedLogs:
@@ -63,15 +84,15 @@ class CopiedLogs:
     async def close(self) -> None:
         await self._task.stop()
 
-    async def _handle(self, _sender: int, group_ids: tuple[int, ...]) -> tuple[int, ...]:
-        return tuple(self._origin(group_id).value for group_id in group_ids)
+    async def _handle(self, _sender: int, group_ids: tuple[int, ...]) -> list[LogSummary]:
+        groups = map(self._manager.groups.get, group_ids)
+        return [_UNKNOWN if each is None else LogSummary(self._origin(each), *_end(each)) for each in groups]
 
-    def _origin(self, group_id: int) -> LogOrigin:
-        group = self._manager.groups.get(group_id)
-        if group is None:
-            return LogOrigin.UNKNOWN
-        is_doubtful = group.core.needs_refill or group_id in self._never_led
-        return LogOrigin.DOUBTFUL if is_doubtful and group.leader is None else LogOrigin.ORIGINAL
+    def _origin(self, group: "GroupState") -> LogOrigin:
+        core = group.core
+        if group.leader is not None or not (core.needs_refill or group.group_id in self._never_led):
+            return LogOrigin.ORIGINAL
+        return LogOrigin.LOST if core.lost_log and not core.recovery.is_undecided_copy else LogOrigin.DOUBTFUL
 
     async def _run(self) -> None:
         while self._undecided:
@@ -86,14 +107,15 @@ class CopiedLogs:
         for group_id, group in groups.items():
             for node in () if group is None else self._other_replicas(group):
                 by_node[node].append(group_id)
-        origins: dict[int, set[int]] = defaultdict(set)
-        for response in await asyncio.gather(*(self._query(*each) for each in by_node.items())):
-            for group_id, origin in response.items():
-                origins[group_id].add(origin)
+        responses = await asyncio.gather(*(self._query(*each) for each in by_node.items()))
+        summaries: dict[int, dict[NodeId, LogSummary]] = defaultdict(dict)
+        for (node, queried), response in zip(by_node.items(), responses, strict=True):
+            for group_id, summary in zip(queried, chain(response, repeat(_UNKNOWN)), strict=False):
+                summaries[group_id][node] = summary
         for group_id, group in groups.items():
             if group is not self._manager.groups.get(group_id):
                 continue  # reopened meanwhile
-            if group is None or self._apply(group, origins[group_id]):
+            if group is None or self._apply(group, summaries[group_id]):
                 del self._undecided[group_id]
 
     def _other_replicas(self, group: "RecoveringGroup") -> set[NodeId]:
@@ -104,22 +126,19 @@ class CopiedLogs:
         )
         return set(map(NodeId, nodes)) - {group.node}
 
-    async def _query(self, node: NodeId, group_ids: list[int]) -> dict[int, int]:
-        origins: dict[int, int] = dict.fromkeys(group_ids, LogOrigin.UNKNOWN)
+    async def _query(self, node: NodeId, group_ids: list[int]) -> list[LogSummary]:
         try:
-            response = await Method.LOG_ORIGINS.call(
-                self._network, node, tuple(group_ids), timeout_ms=TIMEOUT_MS
-            )
+            return await Method.LOG_ORIGINS.call(self._network, node, tuple(group_ids), timeout_ms=TIMEOUT_MS)
         except RpcError:
-            return origins  # retried in the next round
-        return origins | dict(zip(group_ids, response, strict=False))
+            return []  # retried in the next round
 
-    def _apply(self, group: "RecoveringGroup", origins: set[int]) -> bool:
+    def _apply(self, group: "RecoveringGroup", others: Mapping[NodeId, LogSummary]) -> bool:
         """Act on the other replicas' responses, and return whether they were enough to decide."""
         lost = self._manager.storage.lost
-        if LogOrigin.ORIGINAL in origins or group.leader is not None or group.error is not None:
+        is_outranked = any(_outranks(summary, node, group) for node, summary in others.items())
+        if is_outranked or group.leader is not None or group.error is not None:
             lost.distrust_copy(group.group_id)
-        elif origins - {LogOrigin.DOUBTFUL}:
+        elif _UNKNOWN in others.values():
             return False
         elif lost.is_copied(group.group_id):
             logger.warning(

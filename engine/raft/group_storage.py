@@ -207,12 +207,13 @@ class GroupStorage:
         if integrity is Integrity.UNTRUSTED:
             storage.lost.mark_incomplete(log)
             return
-        if integrity is Integrity.UNVERIFIED:  # a copy, whose recovery has counted a crash
+        if integrity is Integrity.UNVERIFIED:  # a copy, which stays lost until `_hard_state_done`
             self._stored.verified_at = storage.crashes - 1
-        elif log.config.write_caching or log.has_cached_records:
-            self._stored.verified_at = storage.crashes
-        else:
-            self._stored.verified_at = None
+            self.rewrite()
+            return
+        self._stored.verified_at = (
+            storage.crashes if log.config.write_caching or log.has_cached_records else None
+        )
         self.rewrite()
         storage.lost.mark_complete(log.log_id)
 
@@ -287,6 +288,9 @@ class GroupStorage:
     def _hard_state_done(self, number: int, error: StorageError | None) -> None:
         self._write_done(error)
         if not (self._has_gap or self._closed):
+            is_unverified = self.integrity is Integrity.UNVERIFIED and number == self._hard_number
+            if is_unverified and self._storage.lost.is_copied(self.log.log_id):
+                self._storage.lost.mark_complete(self.log.log_id)
             self.hard_state_durable = max(self.hard_state_durable, number)
             self._events.durability_advanced()
 

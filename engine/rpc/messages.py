@@ -75,6 +75,15 @@ class RecoveryEnd(NamedTuple):
     marks: int
 
 
+class LogSummary(NamedTuple):
+    """What a replica whose log is a copy needs to know of another; see `engine.raft.copied_logs`."""
+
+    origin: int
+    last_term: int = -1
+    offset: int = 0
+    marks: int = 0
+
+
 class HasEntryRequest(NamedTuple):
     """A leader's request to check that a follower still has an entry that it acknowledged."""
 
@@ -220,6 +229,8 @@ class MetadataComparison(Struct, frozen=True, kw_only=True):
     committed: CommittedBatch | None
     agrees: bool | None
     """Whether the log has the starting broker's `CommittedBatch`. None unless this is the controller leader."""
+    end: tuple[int, int] = (-1, 0)
+    """The last term and the end offset of the log, unless it is lost. Sent from cluster version 30 on."""
 
 
 class Gossip(Struct, frozen=True, kw_only=True, omit_defaults=True):

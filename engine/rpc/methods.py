@@ -32,6 +32,7 @@ from engine.rpc.messages import (
     HttpRequest,
     HttpResponse,
     KeepLeader,
+    LogSummary,
     LostLog,
     Marker,
     MarkerResult,
@@ -138,7 +139,7 @@ class Method:
     """List running shards; see `engine.raft.hubs`. Sent from cluster version 23 on."""
     PROBE = OneWay(8, NOTHING)
     """Request an empty Raft frame as a sign of life. Sent from cluster version 23 on."""
-    LOG_ORIGINS = Call(9, integers(tuple), integers(tuple), direct=True)
+    LOG_ORIGINS = Call(9, integers(tuple), packed_rows(LogSummary, ">Bqqi"), direct=True)
     """Get whether the logs of groups are originals; see `engine.raft.copied_logs`. Earlier releases reject it."""
 
     SUBMIT_COMMAND = Call(100, _COMMAND, _COMMAND_RESPONSE)

@@ -121,9 +121,13 @@ class LostLogs:
         """Whether the data directory is a copy, and the broker has not registered since."""
         return COPY_KEY in self._checkpointer.others
 
-    async def confirm_copy(self, assigned: Iterable[int]) -> None:
-        """End `is_copy`, and mark the `assigned` logs that the copy lacks as lost. Raises `OSError`, `StorageError`."""
-        self.mark_suspect(assigned)
+    def mark_copied(self, log_ids: Iterable[int]) -> None:
+        """Mark logs of a copied directory that may lack records or votes. Saved with the next checkpoint."""
+        for log_id in log_ids:
+            self.ends.setdefault(log_id, COPIED)
+
+    async def confirm_copy(self) -> None:
+        """End `is_copy`, durably on return. Raises `OSError`, `StorageError`."""
         del self._checkpointer.others[COPY_KEY]
         await self._checkpointer.run()
 

@@ -124,6 +124,60 @@ async def test_two_outdated_copies_and_an_original_wait_for_the_operator(cluster
     assert len(await cluster.consume()) == 7
 
 
+@schedule(seeds=[0])
+async def test_a_copy_with_outdated_members_does_not_elect_itself(cluster):
+    await cluster.create_topic(NODES, {"write.caching": "true"})
+    await cluster.produce(2)
+    await cluster.move(0)
+    await cluster.settle()
+    await asyncio.sleep(2)
+    copy_files(cluster, 0)
+    await cluster.move(*NODES)
+    await cluster.settle()
+    await cluster.produce(10)
+    await cluster.settle()
+    cluster.kill(*NODES)
+    cluster.restore(0)
+    await cluster.start(*NODES)
+    assert len(await cluster.consume()) == 12
+
+
+@schedule(seeds=[0])
+async def test_copies_do_not_outvote_a_longer_log_that_lost_its_checkpoint(cluster):
+    await cluster.create_topic(NODES)
+    await cluster.produce(2)
+    await cluster.settle()
+    copy_files(cluster, 0, 1)
+    await cluster.produce(10)
+    await cluster.settle()
+    cluster.kill(*NODES)
+    cluster.lose_files(2, "checkpoint")
+    cluster.restore(0)
+    cluster.restore(1)
+    await cluster.start(*NODES)
+    await asyncio.sleep(10)
+    assert not cluster.history.leaders()
+    await cluster.unsafe_recover(*NODES)
+    assert len(await cluster.consume()) == 12
+
+
+@schedule(seeds=[0])
+async def test_backups_from_different_runs_continue_from_the_newest(cluster):
+    for node in (0, 1):
+        await cluster.stop(node)
+        copy_files(cluster, node)
+        await cluster.start(node)
+    await cluster.create_topic(NODES)
+    await cluster.produce(5)
+    await cluster.settle()
+    await asyncio.sleep(2)
+    copy_files(cluster, 2)
+    for node in NODES:
+        cluster.restore(node)
+    await cluster.start(*NODES)
+    assert len(await cluster.consume()) == 5
+
+
 @schedule()
 async def test_a_power_cut_is_no_copy(cluster):
     await cluster.create_topic(NODES)

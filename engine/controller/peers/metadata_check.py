@@ -9,7 +9,8 @@ Until the controller leader has confirmed its log, a broker therefore queries ea
 | the peer knows of committed entries | no candidate without them gets this broker's vote, itself included |
 | the leader lacks what this broker knows to be committed | the broker stops, with its data unchanged |
 
-A broker whose files are a copy (ADR 73) also waits for the voters that are unreachable.
+A broker whose files are a copy (ADR 73) also waits for the voters that are unreachable, and requires of a candidate
+all that they have: it may have acknowledged entries that none of them knows to be committed.
 """
 
 import asyncio
@@ -184,6 +185,8 @@ class MetadataCheck:
             (-1, 0) if response.committed is None else (response.committed.term, response.committed.end)
         )
         self._committed = max(self._committed, committed)
+        if self._groups.storage.lost.is_copy:
+            self._committed = max(self._committed, response.end)
         if response.agrees:
             # The leader decides from here on, even if another peer has committed more.
             self._is_confirmed, self._committed = True, committed
@@ -249,11 +252,13 @@ class MetadataCheck:
             )
         elif agrees or theirs is None:
             self._resolved(sender)
+        group = self._log.partition.group
         return MetadataComparison(
             age=0 if broker is None else broker.age,
             process="" if broker is None else broker.process,
             committed=committed,
             agrees=agrees,
+            end=(-1, 0) if group is None or group.core.lost_log else self._own_end(),
         )
 
     def _resolved(self, node: int) -> None:

@@ -49,7 +49,7 @@ Until then an upgrade can be rolled back.
 | 27 | creators and restore points in Iceberg tables, and `without_wal` in checkpoints, which earlier releases ignore | |
 | 28 | `room_bytes` in gossip, and `first_added` in topic snapshots, which earlier releases ignore | |
 | 29 | `epoch_floors` in checkpoints, which earlier releases preserve and ignore | |
-| 30 | `origin` and `copy` in checkpoints, `mode_defaults.json` and the property admin_api_anonymous_metrics, which earlier releases ignore; `LOG_ORIGINS`, which they reject | |
+| 30 | `origin` and `copy` in checkpoints, `end` in metadata comparisons, `keeps_archives` in forced replicas, `mode_defaults.json` and the property admin_api_anonymous_metrics, which earlier releases ignore; `LOG_ORIGINS`, which they reject | |
 | 30 | brokers that apply the topic configs redpanda.schema.registry.context and message.timestamp.difference.max.ms | |
 """
 

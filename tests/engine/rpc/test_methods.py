@@ -35,6 +35,7 @@ from engine.rpc.messages import (
     HttpRequest,
     HttpResponse,
     KeepLeader,
+    LogSummary,
     LostLog,
     Marker,
     MarkerResult,
@@ -181,7 +182,10 @@ MESSAGES = {
     Method.KEEP_LEADER: (st.builds(KeepLeader, I64),),
     Method.PULSE: (st.lists(BYTES, min_size=1, max_size=1).map(tuple),),
     Method.PROBE: (NONE,),
-    Method.LOG_ORIGINS: (st.lists(I64).map(tuple), st.lists(I64).map(tuple)),
+    Method.LOG_ORIGINS: (
+        st.lists(I64).map(tuple),
+        st.lists(st.builds(LogSummary, st.integers(0, 3), I64, I64, I32)),
+    ),
     Method.PARTITION_OFFSETS: (
         st.lists(I64, max_size=4),
         st.lists(st.builds(PartitionOffsets, I64, I64, I64), max_size=4),

@@ -64,14 +64,15 @@ async def test_only_copied_files_are_a_copy_until_it_is_confirmed(tmp_path, comm
     assert [await observe(tmp_path / "data") for _ in range(2)] == [expected] * 2
 
 
-async def test_confirming_a_copy_marks_the_logs_that_it_lacks(tmp_path):
+async def test_confirming_a_copy_leaves_its_logs_marked(tmp_path):
     await back_up(tmp_path)
     storage = await open_storage(tmp_path / "running")
-    await storage.lost.confirm_copy([2])
+    storage.lost.mark_copied([2])
+    await storage.lost.confirm_copy()
     await storage.close()
     storage = await open_storage(tmp_path / "running")
     lost = storage.lost
-    assert (lost.is_copy, lost.is_copied(1), 2 in lost, lost.is_copied(2)) == (False, True, True, False)
+    assert (lost.is_copy, lost.is_copied(1), lost.is_copied(2)) == (False, True, True)
     await storage.close()
 
 
