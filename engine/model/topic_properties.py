@@ -321,7 +321,8 @@ _TABLE: list[TopicProperty] = [
         "redpanda.remote.read",
         "boolean",
         boolean,
-        "Whether consumers can read the topic's segments from tiered storage.",
+        "Whether uploaded records may leave the brokers' disks, to be read from tiered storage. Switching it"
+        " off hides no records.",
         since=14,
         rules=Rules(on_replace="tiering"),
         default=False,
