@@ -58,7 +58,7 @@ def plain_field(data: bytes, error: str | None = None) -> Field:
 
 
 class Display:
-    """Converts keys and values to their display form."""
+    """Converts the keys and values of one topic to their display form."""
 
     def __init__(self, schemas: SchemaRecords, *, limit_lookups: bool, exact: bool = False) -> None:
         """limit_lookups: stop requesting new schemas after repeated failures, because binary data can resemble a
@@ -79,7 +79,7 @@ class Display:
     def check(self, decoder: str) -> None:
         """Raise UsageError for an unknown decoder, and RpkError if the schema of its subject is unavailable."""
         if decoder.startswith(SUBJECT) and decoder != SUBJECT:
-            self._schemas.codec(self._schemas.latest_id(decoder.removeprefix(SUBJECT)))
+            self._schemas.latest_codec(decoder.removeprefix(SUBJECT))
         elif decoder not in DECODERS:
             raise UsageError(
                 f"unknown decoder {decoder!r}", hint=f"use {', '.join(DECODERS)} or {SUBJECT}NAME"
@@ -98,9 +98,9 @@ class Display:
                 return plain_field(data, f"{decoder} needs {size} bytes, but it has {len(data)}")
             return Field(data, str(convert(data)).encode(), decoder=decoder)
         subject = decoder.removeprefix(SUBJECT)
-        schema = self._schemas.latest_id(subject)
+        codec, schema = self._schemas.latest_codec(subject)
         try:
-            shown = self._schemas.codec(schema).display(data, bare=True)
+            shown = codec.display(data, bare=True)
         except ValueError as error:
             return plain_field(data, f"it does not match the latest schema of {subject}: {error}")
         return Field(data, unescaped(shown), schema, decoder=decoder)

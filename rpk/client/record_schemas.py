@@ -8,6 +8,7 @@ from uuid import UUID
 
 from engine.model.schema_tag import HEADERS, split_tag, tag_header
 from rpk.client.registry import SUBJECT_UNKNOWN, connect
+from rpk.client.schema_contexts import split_subject
 from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
 
 if TYPE_CHECKING:
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from engine.schemas.cell_types import ColumnTypes
     from engine.schemas.source import Source
     from rpk.client.registry import RegistryClient
-    from rpk.config.run import Run
+    from rpk.client.schema_contexts import TopicContexts
 
 BY_TOPIC = "topic"
 """The schema argument that selects the latest schema of the topic's subject."""
@@ -43,13 +44,33 @@ class Records(Protocol):
         """Return whether the JSON text from `decode` encodes to the same record."""
 
 
-class SchemaRecords:
-    """Encodes and decodes records, fetching each schema from the registry once."""
+_Codecs = dict[tuple[str, int | UUID, str | None], Records | RpkError]
+"""Codecs, or why there is none, by context, schema and Protobuf message."""
 
-    def __init__(self, run: Run) -> None:
-        self._run = run
+
+class TopicSchemas(dict[str, "SchemaRecords"]):
+    """The `SchemaRecords` of each topic, created on first use. Topics of one context share their codecs."""
+
+    def __init__(self, contexts: TopicContexts) -> None:
+        super().__init__()
+        self.contexts = contexts
+        self._codecs: _Codecs = {}
+
+    def __missing__(self, topic: str) -> SchemaRecords:
+        records = self[topic] = SchemaRecords(self.contexts, topic, self._codecs)
+        return records
+
+
+class SchemaRecords:
+    """Encodes and decodes the records of one topic in its context, fetching each schema from the registry once."""
+
+    def __init__(self, contexts: TopicContexts, topic: str, codecs: _Codecs) -> None:
+        self._contexts = contexts
+        self._topic = topic
+        self._codecs = codecs
         self._known: dict[tuple[int | UUID, str | None], Records | RpkError] = {}
-        self._latest: dict[str, int] = {}
+        self._latest: dict[str, tuple[str, int]] = {}
+        self._latest_ids: dict[str, int] = {}
         self._key_schemas: dict[int, bool] = {}
         self.outage: RpkError | None = None
         """The last failure to fetch a schema that says nothing about the record, unlike an unknown schema ID."""
@@ -106,7 +127,7 @@ class SchemaRecords:
         """Return False if the registry reports that a schema is registered only for values."""
         if schema not in self._key_schemas:
             try:
-                with connect(self._run) as registry:
+                with self._contexts.connect(self._topic) as registry:
                     subjects = [each["subject"] for each in registry.versions_of_id(schema)]
             except RpkError:
                 subjects = []
@@ -114,24 +135,56 @@ class SchemaRecords:
         return self._key_schemas[schema]
 
     def latest_id(self, subject: str) -> int:
-        """Return the ID of a subject's latest schema. Raises RpkError."""
+        """Return the ID of a subject's latest schema. Raises RpkError, also for a subject of another context."""
+        if (schema_id := self._latest_ids.get(subject)) is not None:
+            return schema_id
+        context, schema_id = self._latest_version(subject)
+        if context != (own := self._contexts.of(self._topic)):
+            raise UsageError(
+                f"subject {subject} is not in the schema context of topic {self._topic}",
+                cause=f"consumers would look up its ID in the context '{own}'",
+                hint="register the schema in that context, and use that subject",
+            )
+        self._latest_ids[subject] = schema_id
+        return schema_id
+
+    def latest_codec(self, subject: str) -> tuple[Records, int | None]:
+        """Return the codec of any subject's latest schema, and its ID if it is in the topic's context. Raises RpkError."""
+        context, schema_id = self._latest_version(subject)
+        codec = self._shared_codec(context, schema_id, None)
+        if isinstance(codec, RpkError):
+            raise codec.with_traceback(None)
+        return codec, schema_id if context == self._contexts.of(self._topic) else None
+
+    def _latest_version(self, subject: str) -> tuple[str, int]:
+        """Return the context and ID of a subject's latest schema. An unqualified subject is in the topic's context."""
         if subject not in self._latest:
+            registry = self._contexts.connect(self._topic)
             try:
-                definition = connect(self._run).version(subject, "latest")
+                definition = registry.version(subject, "latest")
             except NotFound as error:
                 if error.code == SUBJECT_UNKNOWN:
-                    error.hint = f"register a schema with rpk registry schema create {subject} --schema FILE"
+                    name = registry.full_name(subject)
+                    error.hint = f"register a schema with rpk registry schema create {name} --schema FILE"
                 raise
-            self._latest[subject] = int(definition["id"])
+            context = split_subject(subject)[0] or self._contexts.of(self._topic)
+            self._latest[subject] = context, int(definition["id"])
         return self._latest[subject]
+
+    def _shared_codec(self, context: str, schema_id: int | UUID, message: str | None) -> Records | RpkError:
+        key = context, schema_id, message
+        if key not in self._codecs:
+            try:
+                self._codecs[key] = self._build_codec(*key)
+            except NotFound as error:  # cache the failure too
+                self._codecs[key] = error
+        return self._codecs[key]
 
     def _records(self, schema_id: int | UUID, message: str | None) -> Records:
         known = self._known.get((schema_id, message))
         if known is None:
             try:
-                known = self._build_codec(schema_id, message)
-            except NotFound as error:  # cache the failure too
-                known = error
+                known = self._shared_codec(self._contexts.of(self._topic), schema_id, message)
             except RpkError as error:
                 self.outage = error
                 raise
@@ -142,13 +195,15 @@ class SchemaRecords:
             raise known.with_traceback(None)  # otherwise the traceback grows with each record
         return known
 
-    def _build_codec(self, schema_id: int | UUID, message: str | None) -> Records | RpkError:
+    def _build_codec(self, context: str, schema_id: int | UUID, message: str | None) -> Records | RpkError:
         from engine.schemas.source import InvalidSchema
 
-        registry = connect(self._run)  # a new deadline each time: consuming may last for hours
+        registry = connect(
+            self._contexts.run, context
+        )  # a new deadline each time: consuming may last for hours
         definition = schema_of(registry, schema_id)
         kind = definition.get("schemaType") or "AVRO"
-        source = _source(registry, definition)
+        source = source_of(registry, definition)
         if message is not None and kind != "PROTOBUF":
             raise UsageError(
                 f"schema {schema_id} is of type {kind}: only Protobuf schemas have several messages"
@@ -179,18 +234,22 @@ def schema_of(registry: RegistryClient, schema: int | UUID) -> dict[str, Any]:
     return definition
 
 
-def _source(registry: RegistryClient, definition: dict[str, Any]) -> Source:
+def source_of(registry: RegistryClient, definition: dict[str, Any]) -> Source:
     """Return the schema with its transitive references, dependencies first."""
     from engine.schemas.source import Reference, Source
 
     used: dict[str, str] = {}
 
-    def add(schema: dict[str, Any]) -> None:
+    def add(schema: dict[str, Any], context: str | None) -> None:
+        """context: that of the schema's unqualified references, if it is not the client's."""
         for each in schema.get("references") or ():
             if each["name"] not in used:
-                inner = registry.version(each["subject"], each["version"], deleted=True)
-                add(inner)
+                named, name = split_subject(each["subject"])
+                inner_context = named or context
+                subject = f":{inner_context}:{name}" if inner_context else name
+                inner = registry.version(subject, each["version"], deleted=True)
+                add(inner, inner_context)
                 used.setdefault(each["name"], inner["schema"])
 
-    add(definition)
+    add(definition, None)
     return Source(definition["schema"], tuple(Reference(*each) for each in used.items()))

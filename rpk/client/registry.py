@@ -69,8 +69,12 @@ Schema = dict[str, Json]
 """A schema in a request or response: `schema`, `schemaType` and `references`, plus `id`, `subject` and `version` if known."""
 
 
-def connect(run: Run) -> RegistryClient:
-    """Return a client for the run's settings; use it as a context manager."""
+def connect(run: Run, context: str | None = None) -> RegistryClient:
+    """Return a client for the run's settings; use it as a context manager.
+
+    context: the schema context of IDs and unqualified subjects, such as `.staging` or `.`, in place of
+    `--schema-context`.
+    """
     run.check_addresses(run, REGISTRY)
     deadline = start_deadline(run.timeout_s(), run.settings.retry_timeout_s)
     deadline.follows_progress = not run.has_timeout
@@ -80,7 +84,7 @@ def connect(run: Run) -> RegistryClient:
         debug=run.debug,
         waiting=run.waiting,
         dry_run=run.options.dry_run,
-        context=run.options.schema_context,
+        context=run.options.schema_context if context is None else context,
     )
 
 
@@ -100,7 +104,7 @@ class RegistryClient:
         """dry_run: skip requests that change something; they return None. context: the default for
         unqualified subjects.
         """
-        self._context = context
+        self._context = "" if context == "." else context
         self.dry_run = dry_run
         self._addresses = settings.registry_addresses
         self._deadline = deadline

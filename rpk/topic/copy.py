@@ -134,6 +134,7 @@ def command(
 
 
 def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: bool, dry_run: bool) -> None:
+    from rpk.client.schema_contexts import TopicContexts
     from rpk.topic.collector import infrequent_gc
     from rpk.topic.copy_configs import is_held
     from rpk.topic.copy_destination import Destination, topic_command
@@ -141,7 +142,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
     from rpk.topic.copy_session import CopySession
     from rpk.topic.copy_transform import on_write_transform
     from rpk.topic.interrupt import Interrupt
-    from rpk.topic.produce_limits import topic_configs
+    from rpk.topic.produce_limits import TopicLimits, topic_configs
     from rpk.topic.read_replicas import replica_names, staleness
 
     run = current()
@@ -175,7 +176,11 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
                 "needs one (rpk transform deploy FILE --name NAME --on-write TOPIC), and copy again",
                 name="DESTINATION_CONFLICT",
             )
-        schemas = None if same_cluster or skip_schema_check else SchemaCheck(run, target)
+        contexts, target_contexts = TopicContexts(run), TopicContexts(target)
+        contexts.remember(source, TopicLimits.of(source, configs).configs)
+        target_contexts.remember(dest, destination.configs)
+        shares_ids = same_cluster and contexts.of(source) == target_contexts.of(dest)
+        schemas = None if shares_ids or skip_schema_check else SchemaCheck(contexts, target_contexts)
         with Interrupt() as interrupt, infrequent_gc():
             before, blockers = _snapshot(run, client, topic, destination, interrupt)
             session = CopySession(

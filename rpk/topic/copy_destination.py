@@ -59,6 +59,8 @@ class Destination:
         self.name = name
         self.topic: Topic | None = None
         """The topic's metadata; None until it exists."""
+        self.configs: Mapping[str, str] = {}
+        """The configs of an existing topic, or those planned for a new one."""
         self.is_new = False
         self.is_held = False
         self.transform: OnWrite | None = None
@@ -142,7 +144,7 @@ class Destination:
         self._planned = new_topic._replace(configs=immediate | hold)
         self._batch_bytes_max = int(copy_configs.value(configs, "max.message.bytes", str(BATCH_BYTES)))
         self.extents = {partition.index: Extent(0, 0, 0) for partition in source.partitions}
-        self.is_new = True
+        self.configs, self.is_new = self._final, True
 
     def _leave_out(
         self,
@@ -182,6 +184,7 @@ class Destination:
         current_configs = topic_configs(self.client, self.name)
         self.topic, self.is_held = topic, copy_configs.is_held(current_configs)
         limits = TopicLimits.of(self.name, current_configs)
+        self.configs = limits.configs
         self._write_refusal = limits.refusal(self.client)  # a copy with nothing left to write still succeeds
         if self.is_held:
             requested = copy_configs.inherited(configs, topic.replication_factor, same_cluster=same_cluster)

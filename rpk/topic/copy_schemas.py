@@ -1,4 +1,5 @@
-"""A check that the schema ids in copied records refer to the same schemas in the destination cluster.
+"""A check that the schema ids in copied records refer to the same schemas in the destination topic, whose cluster or
+schema context may differ.
 
 A key or value counts as having a schema if it starts with a zero byte and an id that the source's Schema
 Registry knows, or if a record header has its id or GUID.
@@ -7,16 +8,19 @@ Registry knows, or if a record header has its id or GUID.
 from __future__ import annotations
 
 import json
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any
 from uuid import UUID
 
 from engine.model.schema_tag import HEADERS, TAG_BYTES_MAX, split_tag, tag_header
+from engine.model.topic_config import SCHEMA_CONTEXT
 from rpk.client.net.broken_connection import WireError
-from rpk.client.record_schemas import schema_of
+from rpk.client.record_schemas import schema_of, source_of
 from rpk.client.records.raw_records import RawRecord, key_and_value, payload_fields
-from rpk.client.registry import connect
+from rpk.client.registry import RegistryClient, connect
+from rpk.client.schema_contexts import DEFAULT_CONTEXT, TopicContexts
 from rpk.config.run import Run
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 
@@ -28,71 +32,96 @@ _SKIP = "--skip-schema-check copies the records without this check"
 
 
 class SchemaCheck:
-    """Compares each schema id once. `verified` lists the matching ids, without GUIDs."""
+    """Compares each schema id once for each pair of contexts. `verified` has the matching ids, without GUIDs."""
 
-    def __init__(self, source: Run, destination: Run) -> None:
+    def __init__(self, source: TopicContexts, destination: TopicContexts, alternative: str = _SKIP) -> None:
+        """Within one cluster, `source` is `destination`. alternative: for hints, how to proceed without the check."""
         self._source = source
         self._destination = destination
-        self._seen: set[int | UUID] = set()
-        self.verified: list[int] = []
+        self._alternative = alternative
+        self._seen: defaultdict[tuple[str, str], set[int | UUID]] = defaultdict(set)
+        """The ids that need no further check, by source and destination topic."""
+        self._compared: set[tuple[str, str, int | UUID]] = set()
+        self.verified: set[int] = set()
         self._listed: set[int | UUID] | None = None
 
-    def check(self, records: Iterable[RawRecord]) -> None:
-        """Raise OperationFailed if a schema of these records is missing or different in the destination's registry.
+    def check(self, source: str, destination: str, records: Iterable[RawRecord]) -> None:
+        """Raise OperationFailed if a schema of these records is missing or different for the destination topic.
 
-        Raises RpkError if a request to either registry fails.
+        Raises RpkError if a request fails.
         """
+        seen = self._seen[source, destination]
         for _, _, payload in records:
             try:
                 tags = _tags(payload)
             except (IndexError, ValueError, WireError):
                 continue  # a malformed record has no id, and the destination refuses it
             for tag in tags:
-                if tag and tag[0] <= 1 and (tagged := split_tag(tag)) and tagged[0] not in self._seen:
-                    self._compare(tagged[0])
+                if tag and tag[0] <= 1 and (tagged := split_tag(tag)) and tagged[0] not in seen:
+                    self.check_id(source, destination, tagged[0])
 
-    def _compare(self, number: int | UUID) -> None:
+    def check_id(self, source: str, destination: str, number: int | UUID) -> None:
+        """Like `check`, for one id or GUID."""
         if isinstance(number, int) and not 0 < number < 2**31:
             return
-        with _explaining_errors("source", number):
-            if len(self._seen) >= LOOKUPS_MAX:
-                if self._listed is None:
-                    self._listed = _listed_ids(self._source)
-                if number not in self._listed:
-                    return
-            self._seen.add(number)
-            if (at_source := _schema(self._source, number)) is None:
+        if self._source is self._destination and source == destination:
+            return
+        if len(self._compared) >= LOOKUPS_MAX:
+            if self._listed is None:
+                with self._explaining_errors("source", number):
+                    self._listed = _listed_ids(self._source.run)
+            if number not in self._listed:
                 return
-        with _explaining_errors("destination", number):
-            at_destination = _schema(self._destination, number)
+        contexts = self._source.of(source), self._destination.of(destination)
+        if self._source is self._destination and contexts[0] == contexts[1]:
+            return
+        if (*contexts, number) not in self._compared:
+            self._compare(*contexts, number)
+            self._compared.add((*contexts, number))
+        self._seen[source, destination].add(number)
+
+    def _compare(self, source_context: str, destination_context: str, number: int | UUID) -> None:
+        with self._explaining_errors("source", number), connect(self._source.run, source_context) as registry:
+            if (at_source := _schema(registry, number)) is None:
+                return
+        with (
+            self._explaining_errors("destination", number),
+            connect(self._destination.run, destination_context) as registry,
+        ):
+            at_destination = _schema(registry, number)
         if at_destination != at_source:
+            found = "no schema" if at_destination is None else "a different schema"
+            cause = f"the destination Schema Registry has {found} with that ID"
+            flag = (
+                "" if destination_context == DEFAULT_CONTEXT else f" --schema-context {destination_context}"
+            )
             # A GUID is a digest of the stored text, which an import may format differently.
             remedy = (
-                f"import the schema with its ID (rpk registry mode set --mode IMPORT, then rpk registry schema create --id {number})"
+                f"import the schema with its ID (rpk registry mode set --mode IMPORT{flag}, then rpk registry schema create --id {number}{flag})"
                 if isinstance(number, int)
                 else "copy the topic _schemas first, which keeps the GUIDs"
             )
+            if source_context != destination_context:
+                cause += f" in the topic's context '{destination_context}'"
+                remedy = f"use a destination topic with {SCHEMA_CONTEXT}={source_context}, or {remedy}"
             raise OperationFailed(
                 f"records use schema ID {number}, which consumers of the destination could not decode correctly",
-                cause="the destination Schema Registry has "
-                + ("no schema" if at_destination is None else "a different schema")
-                + " with that ID",
-                hint=f"{remedy}; {_SKIP}",
+                cause=cause,
+                hint=f"{remedy}; {self._alternative}",
                 name="SCHEMA_MISMATCH",
             )
         if isinstance(number, int):
-            self.verified.append(number)
+            self.verified.add(number)
 
-
-@contextmanager
-def _explaining_errors(side: str, number: int | UUID) -> Iterator[None]:
-    """Add the schema ID and the side of the copy to a registry's error."""
-    try:
-        yield
-    except RpkError as error:
-        error.message = f"cannot check schema ID {number} at the {side}: {error.message}"
-        error.hint = f"check that registry, and registry.hosts in the {side} profile; if the records have no schemas, {_SKIP}"
-        raise
+    @contextmanager
+    def _explaining_errors(self, side: str, number: int | UUID) -> Iterator[None]:
+        """Add the schema ID and the side of the copy to a registry's error."""
+        try:
+            yield
+        except RpkError as error:
+            error.message = f"cannot check schema ID {number} at the {side}: {error.message}"
+            error.hint = f"check that registry, and registry.hosts in the {side} profile; if the records have no schemas, {self._alternative}"
+            raise
 
 
 def _listed_ids(run: Run) -> set[int | UUID]:
@@ -116,17 +145,26 @@ def _tags(payload: bytes) -> Iterable[bytes]:
     ]
 
 
-def _schema(run: Run, number: int | UUID) -> tuple[Any, ...] | None:
+def _schema(registry: RegistryClient, number: int | UUID) -> tuple[Any, ...] | None:
     """Return a schema in a form that is independent of the registry's formatting, or None if it does not exist."""
     try:
-        definition = schema_of(connect(run), number)
+        definition = schema_of(registry, number)
     except NotFound:
         return None
-    kind, text = definition.get("schemaType") or "AVRO", definition.get("schema", "")
-    references = sorted(
-        (each["name"], each["subject"], each["version"]) for each in definition.get("references") or ()
-    )
+    kind = definition.get("schemaType") or "AVRO"
+    references: object
+    if isinstance(number, int):
+        # The same subject and version can hold another schema in another context or registry.
+        references = {name: _parsed(kind, text) for name, text in source_of(registry, definition).references}
+    else:  # a GUID may belong to any context
+        references = sorted(
+            (each["name"], each["subject"], each["version"]) for each in definition.get("references") or ()
+        )
+    return kind, _parsed(kind, definition.get("schema", "")), references
+
+
+def _parsed(kind: str, text: str) -> object:
     try:
-        return kind, text.split() if kind == "PROTOBUF" else json.loads(text), references
+        return text.split() if kind == "PROTOBUF" else json.loads(text)
     except ValueError:
-        return kind, text, references
+        return text

@@ -170,7 +170,7 @@ class CopySession:
 
     def _take(self, partition: int, records: list[RawRecord]) -> None:
         if self._schemas is not None:
-            self._schemas.check(records)
+            self._schemas.check(self._source, self._destination.name, records)
         self.expected[partition].add(records)
 
     def _checksums(self, extents: Mapping[int, Extent], description: str) -> dict[int, Checksum]:

@@ -76,6 +76,7 @@ def command(
 
     A producer that is idle for longer than --quiet-for appears stopped. A dry run exits 10 if something would block.
     """
+    from rpk.client.schema_contexts import TopicContexts
     from rpk.topic.copy_schemas import SchemaCheck
     from rpk.topic.interrupt import Interrupt
     from rpk.topic.migration.cutover import Cutover
@@ -94,7 +95,7 @@ def command(
     if force:
         _force(target, names, dry_run=dry_run)
         return
-    schemas = None if skip_schema_check else SchemaCheck(run, target)
+    schemas = None if skip_schema_check else SchemaCheck(TopicContexts(run), TopicContexts(target))
     with (
         closing(Importer(run, target, names)) as importer,
         closing(Verifier(run, target, importer, schemas)) as verifier,

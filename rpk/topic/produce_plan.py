@@ -177,6 +177,7 @@ def _with_schemas(
         defaults.topic_of,
         defaults.key,
         empty_is_null=defaults.empty_is_null,
+        creates_topics=flags.allow_auto_topic_creation,
     )
     # With a key schema, the reader encodes and applies the default key.
     return reader, defaults if keys is None else defaults._replace(key=None)

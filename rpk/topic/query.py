@@ -134,14 +134,15 @@ def _topic(run: Run, name: str) -> Topic:
 
 def _decoder(run: Run) -> Decode:
     """Return a function that decodes a record's value to JSON with its schema."""
-    from rpk.client.record_schemas import SchemaRecords
+    from rpk.client.record_schemas import TopicSchemas
+    from rpk.client.schema_contexts import TopicContexts
 
-    records = SchemaRecords(run)
+    schemas = TopicSchemas(TopicContexts(run))
 
     def decode(record: Any) -> bytes | None:  # noqa: ANN401 - a record of the client
         value: bytes | None = record.value()
         try:
-            return None if value is None else records.decode(value, headers_of(record))
+            return None if value is None else schemas[record.topic()].decode(value, headers_of(record))
         except ValueError as error:
             where = f"{record.topic()}/{record.partition()} at offset {record.offset()}"
             raise OperationFailed(

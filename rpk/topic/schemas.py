@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, cast
 from engine.model.schema_tag import HEADERS, split_tag, tag_header
 from engine.schemas.cell_types import typed_row
 from rpk.client.record_display import Display
-from rpk.client.record_schemas import BY_TOPIC, SchemaRecords
+from rpk.client.record_schemas import BY_TOPIC, SchemaRecords, TopicSchemas
 from rpk.client.records.header_names import text_header_names
+from rpk.client.schema_contexts import TopicContexts
 from rpk.config.lists import comma_separated
 from rpk.out.errors import OperationFailed, RpkError, UsageError
 from rpk.out.records.errors import InputError
@@ -74,10 +75,12 @@ def encoding_reader(
     key: bytes | None,
     *,
     empty_is_null: bool = False,
+    creates_topics: bool = False,
 ) -> Reader:
     """Wrap `reader` in an `EncodingReader` for the selected schemas."""
     sides = [side for side in selected if side is not None]
-    return EncodingReader(reader, SchemaRecords(run), sides, topic_of, key, empty_is_null=empty_is_null)
+    schemas = TopicSchemas(TopicContexts(run, creates_topics=creates_topics))
+    return EncodingReader(reader, schemas, sides, topic_of, key, empty_is_null=empty_is_null)
 
 
 class EncodingReader:
@@ -86,7 +89,7 @@ class EncodingReader:
     def __init__(
         self,
         reader: Reader,
-        records: SchemaRecords,
+        schemas: Mapping[str, SchemaRecords],
         selected: Sequence[SelectedSchema],
         topic_of: Callable[[InputRecord], str | None],
         key: bytes | None,
@@ -96,7 +99,7 @@ class EncodingReader:
         """topic_of: returns a record's topic. key: the default key. empty_is_null: the ``-Z`` flag."""
         self._empty_is_null = empty_is_null
         self._reader = reader
-        self._records = records
+        self._schemas = schemas
         self._selected = selected
         self._topic_of = topic_of
         self._key = key
@@ -153,7 +156,9 @@ class EncodingReader:
             text = None
         topic = self._topic_of(record)
         if topic is not None:
-            fields[selected.side] = None if text is None else selected.encode(self._records, topic, text)
+            fields[selected.side] = (
+                None if text is None else selected.encode(self._schemas[topic], topic, text)
+            )
             if "headers" in record:
                 # Consumers would prefer such a header, which `consume` printed, to the prefix written here.
                 record["headers"] = [each for each in record["headers"] if each[0] != HEADERS[selected.side]]
@@ -205,16 +210,16 @@ class Decoder:
 
     def __init__(
         self,
-        records: SchemaRecords,
+        schemas: TopicSchemas,
         sides: frozenset[str],
         warn: Callable[[str], None] = lambda _: None,
         *,
         display: bool = False,
     ) -> None:
         """display: decode to the display form, in which data without a schema ID is not an error."""
-        self._fields = Display(records, limit_lookups=False, exact=not display)
+        self._schemas = schemas
+        self._topics: dict[str, tuple[SchemaRecords, Display]] = {}
         self._is_display = display
-        self._records = records
         self._sides = sides
         self._warn = warn
         self.skip_hint: Callable[[RecordView], str] | None = None
@@ -268,13 +273,15 @@ class Decoder:
         self, record: RecordView, headers: Headers | None, fault: OperationFailed | None
     ) -> DecodedRecord:
         """fault: the error from reading the headers."""
-        self._records.outage = None
-        key, key_error = self._part(record.key(), headers, "key")
-        value, value_error = self._part(record.value(), headers, "value")
+        topic = record.topic() or ""
+        records, fields = self._topics.get(topic) or self._add_topic(topic)
+        records.outage = None
+        key, key_error = self._part(records, fields, record.key(), headers, "key")
+        value, value_error = self._part(records, fields, record.value(), headers, "value")
         if not (key_error or value_error):
             return DecodedRecord(record, key, value, None, fault or headers)
         if self.skip_hint is not None:
-            self._records.raise_outage(
+            records.raise_outage(
                 f"cannot decode {record.topic()}/{record.partition()} at offset {record.offset()}"
             )
         parts = (("key", record.key(), key_error), ("value", record.value(), value_error))
@@ -283,6 +290,11 @@ class Decoder:
         )
         reason = value_error or f"the key: {key_error}"
         return DecodedRecord(record, key, value, reason, fault or headers, needs_schema)
+
+    def _add_topic(self, topic: str) -> tuple[SchemaRecords, Display]:
+        records = self._schemas[topic]
+        self._topics[topic] = records, Display(records, limit_lookups=False, exact=not self._is_display)
+        return self._topics[topic]
 
     def _may_be_binary(self, headers: Headers | None, side: str) -> bool:
         """Many topics have a schema only for values, so when decoding both, a key may hold any bytes."""
@@ -293,18 +305,18 @@ class Decoder:
         return tagged is not None and tagged[0] != 0 and not self._may_be_binary(headers, side)
 
     def _part(
-        self, data: bytes | None, headers: Headers | None, side: str
+        self, records: SchemaRecords, fields: Display, data: bytes | None, headers: Headers | None, side: str
     ) -> tuple[bytes | None, str | None]:
         if data is None or side not in self._sides:
             return data, None
         may_be_binary = self._may_be_binary(headers, side)
         if self._is_display or (may_be_binary and data.startswith(b"\0")):
-            field = self._fields.detected(data, headers, side)
+            field = fields.detected(data, headers, side)
             return field.shown, field.error
         if may_be_binary or (not data and tag_header(headers, side) is None):
             return data, None
         try:
-            return self._records.decode(data, headers, side), None
+            return records.decode(data, headers, side), None
         except (ValueError, RpkError) as fault:
             return data, str(fault)
 

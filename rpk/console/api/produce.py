@@ -6,17 +6,19 @@ import base64
 import json
 import shlex
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Annotated, Literal
+from uuid import UUID
 
 import msgspec
 
-from engine.model.schema_tag import HEADERS
+from engine.model.schema_tag import HEADERS, split_tag
 from rpk.client.kafka import client as kafka
-from rpk.client.record_schemas import BY_TOPIC, SchemaRecords
+from rpk.client.record_schemas import BY_TOPIC, SchemaRecords, TopicSchemas
 from rpk.client.records.producer import OutgoingRecord
 from rpk.client.records.source import Record
+from rpk.client.schema_contexts import TopicContexts
 from rpk.console.api.records import Positions
 from rpk.console.api.topic_changes import require_same_topic, user_topic
 from rpk.console.call import Call, Int32, Json, Name, Offset, Params, Plan, Step, pluralize
@@ -28,6 +30,7 @@ from rpk.console.writing.origin import original_partition
 from rpk.console.writing.resend import Route, copy_of, read_selection, resend_commands
 from rpk.console.writing.subjects import SubjectCheck
 from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
+from rpk.topic.copy_schemas import SchemaCheck
 
 INLINE_CHARS_MAX = 4000
 """The longest record that is included in the equivalent rpk command."""
@@ -37,7 +40,8 @@ _UNCOMMITTED = "an aborted or open transaction"
 
 class Data(Params, frozen=True):
     """A key, value or header value. With the encoding `schema`, `text` is JSON for that schema ID or GUID, or
-    for the latest schema of `subject`, which defaults to TOPIC-key or TOPIC-value.
+    for the latest schema of `subject`, which defaults to TOPIC-key or TOPIC-value. Both are in the
+    schema context of the record's topic.
     """
 
     encoding: Literal["null", "text", "hex", "base64", "schema"] = "null"
@@ -87,17 +91,24 @@ def produce(call: Call, params: ProduceParams) -> Plan:
         destination = Destination.describe(client, user_topic(client, name))
     if params.partition is not None and params.partition >= destination.partitions:
         raise NotFound(f"topic {name} has no partition {params.partition}")
-    record = _outgoing(call, params)
+    schemas = _topic_schemas(call, [destination])
+    record = _outgoing(params, schemas[name])
     destination.check(record)
-    subjects = SubjectCheck(call.run)
+    subjects = SubjectCheck(schemas)
     hazards = subjects.problems(destination, record)
     warnings = [*destination.warnings, *subjects.warnings]
     partition, diff = params.partition, []
     if params.original is not None:
         original, is_committed = _read_original(call, params.original)
-        decoder = Decoder(call.run, enabled=True)
+        decoder = Decoder(schemas[params.original.topic], enabled=True)
         _require_lossless(params, original, decoder)
-        diff = edit_diff(copy_of(original), record, decoder)
+        copy, moved = copy_of(original), _move_check(schemas)
+        for side in _SIDES:
+            schema = _schema_id(record, side)
+            # A field that is encoded again already matches the destination's schema.
+            if schema and schema == _schema_id(copy, side) and getattr(params, side).encoding != "schema":
+                moved.check_id(params.original.topic, name, schema)
+        diff = edit_diff(copy, record, decoder, Decoder(schemas[name], enabled=True))
         if partition is None and record["key"] == original.key():
             partition = original_partition(original, destination)
         if not is_committed:
@@ -126,8 +137,24 @@ def produce(call: Call, params: ProduceParams) -> Plan:
     )
 
 
-def _outgoing(call: Call, params: ProduceParams) -> OutgoingRecord:
-    schemas = SchemaRecords(call.run)
+def _topic_schemas(call: Call, destinations: Iterable[Destination]) -> TopicSchemas:
+    contexts = TopicContexts(call.run)
+    for each in destinations:
+        contexts.remember(each.name, each.limits.configs)
+    return TopicSchemas(contexts)
+
+
+def _move_check(schemas: TopicSchemas) -> SchemaCheck:
+    """Return the check that a schema ID keeps its meaning in another topic of the cluster."""
+    return SchemaCheck(schemas.contexts, schemas.contexts, "produce the data as a new record instead")
+
+
+def _schema_id(record: OutgoingRecord, side: str) -> int | UUID | None:
+    tagged = None if record[side] is None else split_tag(record[side], record["headers"], side)
+    return None if tagged is None else tagged[0]
+
+
+def _outgoing(params: ProduceParams, schemas: SchemaRecords) -> OutgoingRecord:
     record: OutgoingRecord = {
         side: _encoded(getattr(params, side), side, params.topic, schemas) for side in _SIDES
     }
@@ -219,7 +246,8 @@ def resend(call: Call, params: ResendParams) -> Plan:
         destinations = {
             name: Destination.describe(client, user_topic(client, name)) for name in dict.fromkeys(targets)
         }
-    subjects = SubjectCheck(call.run)
+    schemas = _topic_schemas(call, destinations.values())
+    subjects, moved = SubjectCheck(schemas), _move_check(schemas)
     hazards: Counter[str] = Counter()
     routes: dict[tuple[int, int], Route] = {}
     tombstones = repartitioned = 0
@@ -227,6 +255,9 @@ def resend(call: Call, params: ResendParams) -> Plan:
         destination, copy = destinations[target], copy_of(record)
         try:
             destination.check(copy)
+            for side in _SIDES:
+                if schema := _schema_id(copy, side):
+                    moved.check_id(params.topic, target, schema)
             hazards.update(subjects.problems(destination, copy))
         except RpkError as error:
             error.message = f"the record at {record.partition()}/{record.offset()}: {error.message}"

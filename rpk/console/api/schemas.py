@@ -10,6 +10,7 @@ from typing import Annotated, Literal, TypedDict
 import msgspec
 
 from rpk.client import registry
+from rpk.client.schema_contexts import DEFAULT_CONTEXT, TopicContexts, split_subject
 from rpk.console.api.overview import probe_registry
 from rpk.console.call import Call, Int32, Json, Name, Params, Plan, Step, pluralize
 from rpk.console.records.fields import indented
@@ -25,6 +26,12 @@ _DESCRIPTION = re.compile(
 )
 _OLD_VERSION = re.compile(r"{oldSchemaVersion: ?(\d+)}")
 _LEVEL = re.compile(r"{.*compatibility: ?'(\w+)'}")
+
+
+class SubjectsParams(Params, frozen=True):
+    """With `topic`, only the subjects of that topic's context are unqualified, as in requests about its records."""
+
+    topic: Name | None = None
 
 
 class Subjects(TypedDict):
@@ -92,9 +99,19 @@ class SchemaParams(SubjectParams, frozen=True):
         }
 
 
-def subjects(call: Call, _params: Params) -> Subjects:
+def subjects(call: Call, params: SubjectsParams) -> Subjects:
     with registry.connect(call.run) as client:
-        return {"subjects": sorted(client.subjects())}
+        names = client.subjects()
+    if params.topic is not None:
+        context = TopicContexts(call.run).of(params.topic)
+        names = [_relative_name(each, context) for each in names]
+    return {"subjects": sorted(names)}
+
+
+def _relative_name(subject: str, context: str) -> str:
+    named, name = split_subject(subject)
+    own = named or DEFAULT_CONTEXT
+    return name if own == context else f":{own}:{name}"
 
 
 def subject(call: Call, params: SubjectParams) -> Subject:

@@ -9,9 +9,10 @@ import msgspec
 from engine.model.schema_tag import Headers, split_tag
 from rpk.client.json_escapes import unescaped
 from rpk.client.record_display import AUTO, Display, Field, as_text, plain_field
-from rpk.client.record_schemas import SchemaRecords
+from rpk.client.record_schemas import SchemaRecords, TopicSchemas
 from rpk.client.records.header_names import check_header_name, text_header_names
 from rpk.client.records.source import Record
+from rpk.client.schema_contexts import TopicContexts
 from rpk.config.run import Run
 from rpk.console.records.filters import RecordsParams
 from rpk.out.errors import OperationFailed
@@ -111,21 +112,22 @@ class SchemaJson(NamedTuple):
 
 
 class Decoder:
-    """Converts the keys and values of one request to their display form."""
+    """Converts the keys and values of one topic in one request to their display form."""
 
-    def __init__(self, run: Run, *, enabled: bool, key: str = AUTO, value: str = AUTO) -> None:
+    def __init__(self, schemas: SchemaRecords, *, enabled: bool, key: str = AUTO, value: str = AUTO) -> None:
         """enabled: whether `auto` decodes fields that have a schema ID. Raises RpkError for an unusable decoder."""
         self.enabled = enabled
         self.chosen = {side: name for side, name in (("key", key), ("value", value)) if name != AUTO}
         """The decoders other than `auto`, by side."""
-        self._schemas = SchemaRecords(run)
+        self._schemas = schemas
         self._display = Display(self._schemas, limit_lookups=True)
         for name in self.chosen.values():
             self._display.check(name)
 
     @classmethod
     def for_request(cls, run: Run, params: RecordsParams) -> "Decoder":
-        return cls(run, enabled=params.decode, key=params.key_decoder, value=params.value_decoder)
+        schemas = TopicSchemas(TopicContexts(run))[params.topic]
+        return cls(schemas, enabled=params.decode, key=params.key_decoder, value=params.value_decoder)
 
     def field(self, data: bytes, headers: Headers | None, side: str) -> Field:
         """Decode a key or a value, as `side` says."""

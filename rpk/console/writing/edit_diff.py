@@ -15,12 +15,14 @@ _CONTEXT_LINES = 3
 _HEX_LINE_BYTES = 16
 
 
-def edit_diff(old: OutgoingRecord, new: OutgoingRecord, decoder: Decoder) -> list[str]:
+def edit_diff(
+    old: OutgoingRecord, new: OutgoingRecord, old_decoder: Decoder, new_decoder: Decoder
+) -> list[str]:
     """Return unified diff lines for the key, value and headers that differ. Each hunk is titled with its part."""
     lines = []
     for side in ("key", "value"):
         if old[side] != new[side]:
-            before, after = (_display_lines(each, side, decoder) for each in (old, new))
+            before, after = _display_lines(old, side, old_decoder), _display_lines(new, side, new_decoder)
             if before == after:  # only the whitespace or the encoding differs
                 before, after = _hex_lines(old[side]), _hex_lines(new[side])
             lines += _hunks(side, before, after)

@@ -5,11 +5,9 @@ from __future__ import annotations
 from uuid import UUID
 
 from engine.model.schema_tag import split_tag
-from rpk.client import registry
-from rpk.client.record_schemas import SchemaRecords, schema_of
+from rpk.client.record_schemas import TopicSchemas, schema_of
 from rpk.client.records.producer import OutgoingRecord
 from rpk.config.address_sources import REGISTRY
-from rpk.config.run import Run
 from rpk.console.writing.destination import Destination
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 
@@ -20,9 +18,9 @@ _SCHEMA_FIELDS = {"schema", "schemaType", "references", "metadata", "ruleSet"}
 class SubjectCheck:
     """Finds keys and values that a topic's deserializers would fail on. `warnings` says what it could not check."""
 
-    def __init__(self, run: Run) -> None:
-        self._run = run
-        self._schemas = SchemaRecords(run)
+    def __init__(self, schemas: TopicSchemas) -> None:
+        self._run = schemas.contexts.run
+        self._schemas = schemas
         self._exists: dict[str, bool] = {}
         self._registered: dict[tuple[str, int | UUID], bool] = {}
         self._is_available = True
@@ -58,35 +56,37 @@ class SubjectCheck:
         if record[side] is None or not destination.enforces_subject(side):
             return False
         tagged = split_tag(record[side], record["headers"], side)
-        return tagged is None or not self._is_registered(f"{destination.name}-{side}", tagged[0])
+        return tagged is None or not self._is_registered(
+            destination.name, f"{destination.name}-{side}", tagged[0]
+        )
 
     def _problem(self, topic: str, record: OutgoingRecord, side: str) -> str | None:
         subject, data = f"{topic}-{side}", record[side]
-        if data is None or not self._subject_exists(subject):
+        if data is None or not self._subject_exists(topic, subject):
             return None
         tagged = split_tag(data, record["headers"], side)
         if tagged is None:
             return f"The {side} has no schema ID, but {subject} has a schema: deserializers will fail on it."
-        if not self._is_registered(subject, tagged[0]):
+        if not self._is_registered(topic, subject, tagged[0]):
             return f"The {side} names schema {tagged[0]}, which is not a version of {subject}."
         try:
-            self._schemas.decode(data, record["headers"], side)
+            self._schemas[topic].decode(data, record["headers"], side)
         except ValueError:
             return f"The {side} does not match schema {tagged[0]}: deserializers will fail on it."
         return None
 
-    def _subject_exists(self, subject: str) -> bool:
+    def _subject_exists(self, topic: str, subject: str) -> bool:
         if subject not in self._exists:
-            with registry.connect(self._run) as client:
+            with self._schemas.contexts.connect(topic) as client:
                 try:
                     self._exists[subject] = bool(client.version(subject, "latest"))
                 except NotFound:
                     self._exists[subject] = False
         return self._exists[subject]
 
-    def _is_registered(self, subject: str, schema: int | UUID) -> bool:
+    def _is_registered(self, topic: str, subject: str, schema: int | UUID) -> bool:
         if (subject, schema) not in self._registered:
-            with registry.connect(self._run) as client:
+            with self._schemas.contexts.connect(topic) as client:
                 try:
                     definition = schema_of(client, schema)
                     body = {key: definition[key] for key in definition.keys() & _SCHEMA_FIELDS}

@@ -107,12 +107,13 @@ def _printer(run: Run, flags: ConsumeFlags) -> tuple[RecordPrinter, bool]:
 def _decoder(run: Run, flags: ConsumeFlags) -> Decoder | None:
     if flags.use_schema_registry is None and not flags.display:
         return None
-    from rpk.client.record_schemas import SchemaRecords
+    from rpk.client.record_schemas import TopicSchemas
+    from rpk.client.schema_contexts import TopicContexts
     from rpk.topic.consume.jobs import skip_hint
     from rpk.topic.schemas import Decoder, decoded_sides
 
     sides = decoded_sides(flags.use_schema_registry or ())
-    decoder = Decoder(SchemaRecords(run), sides, run.out.warning, display=flags.display)
+    decoder = Decoder(TopicSchemas(TopicContexts(run)), sides, run.out.warning, display=flags.display)
     if flags.group or flags.exec_:
         decoder.skip_hint = partial(skip_hint, run, flags.group)
     return decoder

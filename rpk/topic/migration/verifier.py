@@ -79,7 +79,7 @@ class Verifier:
         copies, undeleted = chain.from_iterable(_read(destination, key, offsets)), self.undeleted[key]
         for originals in _read(source, key, offsets):
             if self._schemas is not None:
-                self._schemas.check(originals)
+                self._schemas.check(key[0], key[0], originals)
             for original in originals:
                 while (copy := next(copies, None)) != original:
                     if copy is None or copy[0] >= original[0]:

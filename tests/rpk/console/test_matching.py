@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from rpk.client.json_escapes import unescaped
 from rpk.config.run import Run
 from rpk.console.records.fields import Decoder, as_text, indented
+from rpk.console.records.filters import RecordsParams
 from rpk.console.records.matching import Matcher
 from rpk.out.errors import UsageError
 from tests.support.properties import examples
@@ -20,8 +21,12 @@ def record(key=None, value=None, headers=None):
     return SimpleNamespace(key=lambda: key, value=lambda: value, headers=lambda: headers)
 
 
+def plain_decoder():
+    return Decoder.for_request(Run(), RecordsParams(topic="t"))
+
+
 def select(records, text, scope="any", regex=False):
-    return Matcher(text, scope, Decoder(Run(), enabled=False), regex=regex).select(records)
+    return Matcher(text, scope, plain_decoder(), regex=regex).select(records)
 
 
 fields = st.none() | st.text("ab \n", max_size=4).map(str.encode)
@@ -112,7 +117,7 @@ ORDERS = [
 
 
 def select_where(where, text="", **options):
-    matcher = Matcher(text, "any", Decoder(Run(), enabled=False), regex=False, where=where, **options)
+    matcher = Matcher(text, "any", plain_decoder(), regex=False, where=where, **options)
     return [ORDERS.index(each) for each in matcher.select(ORDERS)]
 
 

@@ -24,7 +24,7 @@ def read(data, layout="value", sides=("value",), schema="int", **options):
     """Encode `data` and return the (key, value) pairs and the reader's error."""
     selected = [SelectedSchema(side, "topic") for side in sides]
     inner = reader_for(layout, strict=False)
-    reader = EncodingReader(inner, OneSchema(schema), selected, lambda _: "t", None, **options)
+    reader = EncodingReader(inner, {"t": OneSchema(schema)}, selected, lambda _: "t", None, **options)
     records = reader.feed(data)
     if reader.error is None:
         records += reader.finish()
@@ -63,7 +63,9 @@ def test_null_values_and_empty_keys_get_no_schema():
 def test_a_header_that_names_the_former_schema_is_dropped():
     line = {"value": "1", "headers": [{"key": "__value_schema_id", "value": "x"}, {"key": "a", "value": "b"}]}
     selected = [SelectedSchema("value", "topic")]
-    reader = EncodingReader(reader_for("json", strict=False), OneSchema("int"), selected, lambda _: "t", None)
+    reader = EncodingReader(
+        reader_for("json", strict=False), {"t": OneSchema("int")}, selected, lambda _: "t", None
+    )
     (record,) = reader.feed(json.dumps(line).encode()) + reader.finish()
     assert record["headers"] == [("a", b"b")]
 

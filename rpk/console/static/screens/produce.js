@@ -116,7 +116,7 @@ export function Produce({ topic, original, ...rest }) {
 function RecordFields({ topic, original }) {
   const [target, setTarget] = useState(topic);
   const hasRegistry = Boolean(features.use()?.registry);
-  const subjects = useQuery("subjects", hasRegistry ? {} : null).data?.subjects ?? [];
+  const subjects = useQuery("subjects", hasRegistry ? { topic } : null).data?.subjects ?? [];
   const list = useId();
   /** @param {Event} event */
   const onInput = (event) => setTarget(control(event).value.trim());

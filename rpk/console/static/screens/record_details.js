@@ -86,8 +86,8 @@ function Content({ record, listing: { source, isUtc }, close }) {
       </div>
     </div>
     <${Warnings} texts=${warnings.filter(Boolean)} />
-    <${FieldView} title="Key" field=${record.key} subject="${source.topic}-key" file="${file}.key" />
-    <${FieldView} title="Value" field=${record.value} subject="${source.topic}-value" file="${file}.value" />
+    <${FieldView} title="Key" field=${record.key} topic=${source.topic} side="key" file="${file}.key" />
+    <${FieldView} title="Value" field=${record.value} topic=${source.topic} side="value" file="${file}.value" />
     <h3>Headers</h3>
     ${headerTable(record)}`;
 }

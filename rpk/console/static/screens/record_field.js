@@ -16,8 +16,8 @@ function formatsOf(field) {
   return field?.display === null ? ["Hex"] : ["Text", "Hex"];
 }
 
-/** @param {{ title: string, field: Whole | null, subject: string, file: string }} props */
-export function FieldView({ title, field, subject, file }) {
+/** @param {{ title: string, field: Whole | null, topic: string, side: string, file: string }} props */
+export function FieldView({ title, field, topic, side, file }) {
   const formats = formatsOf(field);
   const [format, setFormat] = useState(formats[0]);
   const text = useMemo(() => {
@@ -38,7 +38,7 @@ export function FieldView({ title, field, subject, file }) {
     <div class="toolbar">
       <h3>${title}</h3>
       <span class="muted">${size(field.size)}</span>
-      ${field.schema && html`<${SchemaLink} field=${field} preferred=${subject} />`}
+      ${field.schema && html`<${SchemaLink} field=${field} topic=${topic} preferred="${topic}-${side}" />`}
       <div class="actions end">
         <div class="segments" role="group" aria-label="Format">${choices}</div>
         <${Copy} text=${text} />
@@ -50,10 +50,10 @@ export function FieldView({ title, field, subject, file }) {
   </section>`;
 }
 
-/** @param {{ field: Whole, preferred: string }} props Of several subjects, `preferred` is linked. */
-function SchemaLink({ field: { schema, message }, preferred }) {
-  const { data, error } = useQuery("schema.versions", { schema });
-  const target = data?.versions.find(({ subject }) => subject === preferred) ?? data?.versions[0];
+/** @param {{ field: Whole, topic: string, preferred: string }} props Of several subjects, `preferred` is linked. */
+function SchemaLink({ field: { schema, message }, topic, preferred }) {
+  const { data, error } = useQuery("schema.versions", { schema, topic });
+  const target = data?.versions.find(({ subject }) => subject.split(":").at(-1) === preferred) ?? data?.versions[0];
   const badge = html`<${Badge} tone="info">Schema ${schema}${message && ` · ${message}`}<//>`;
   if (!target) return html`<span title=${error?.message}>${badge}</span>`;
   const { subject, version } = target;

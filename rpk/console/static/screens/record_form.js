@@ -58,8 +58,8 @@ function startPosition({ from, at }, view) {
   return given ? milliseconds(given, view) : Date.now() - HOUR_MS;
 }
 
-/** @param {{ view: RecordsView, partitions: number, canDecode: boolean, onSearch: () => void }} props */
-export function SearchForm({ view, partitions, canDecode, onSearch }) {
+/** @param {{ topic: string, view: RecordsView, partitions: number, canDecode: boolean, onSearch: () => void }} props */
+export function SearchForm({ topic, view, partitions, canDecode, onSearch }) {
   const [isExpanded, setExpanded] = useState(false);
   const onSubmit = submitted((values) => {
     const { decode, until, regex, committed, tombstones, ...texts } = values;
@@ -94,7 +94,7 @@ export function SearchForm({ view, partitions, canDecode, onSearch }) {
       <${SetCount} kind="on-wide" names=${OPTIONS} view=${view} />
       <${SetCount} kind="on-narrow" names=${[...OPTIONS, ...WIDE_OPTIONS]} view=${view} />
     </button>
-    <${Options} view=${view} canDecode=${canDecode} isExpanded=${isExpanded} />
+    <${Options} topic=${topic} view=${view} canDecode=${canDecode} isExpanded=${isExpanded} />
   </form>`;
 }
 
@@ -104,9 +104,12 @@ function SetCount({ kind, names, view }) {
   return total > 0 && html`<span class="badge info ${kind}">${total}</span>`;
 }
 
-/** @param {{ view: RecordsView, canDecode: boolean, isExpanded: boolean }} props Hidden controls are submitted too. */
-function Options({ view, canDecode, isExpanded }) {
-  const query = useQuery("subjects", canDecode && isExpanded ? {} : null);
+/**
+ * Hidden controls are submitted too.
+ * @param {{ topic: string, view: RecordsView, canDecode: boolean, isExpanded: boolean }} props
+ */
+function Options({ topic, view, canDecode, isExpanded }) {
+  const query = useQuery("subjects", canDecode && isExpanded ? { topic } : null);
   const subjects = query.data?.subjects ?? [];
   /**
    * @param {string} label

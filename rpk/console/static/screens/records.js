@@ -57,7 +57,7 @@ export function Records({ topic, partitions }) {
   const isLive = view.from === "live";
   const params = { ...source, ...filterParams(view), ...(isLive ? {} : rangeParams(view)) };
   const key = JSON.stringify([params, runs, isLive || changes]);
-  return html`<${SearchForm} view=${view} partitions=${partitions} canDecode=${available.registry}
+  return html`<${SearchForm} topic=${topic} view=${view} partitions=${partitions} canDecode=${available.registry}
       onSearch=${() => setRuns(runs + 1)} />
     <${isLive ? Tail : Results} key=${key} params=${params} listing=${listing} />
     ${record && html`<${RecordDetails} listing=${listing} position=${record} order=${order} close=${close} />`}`;
