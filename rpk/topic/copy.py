@@ -75,7 +75,7 @@ def command(
         Option("--to-profile", metavar="NAME", help="Profile of the destination cluster."),
     ] = None,
     skip_schema_check: Annotated[
-        bool, Option("--skip-schema-check", help="Do not compare the schema IDs of the two clusters.")
+        bool, Option("--skip-schema-check", help="Do not compare the schemas of the two topics.")
     ] = False,
     dry_run: Annotated[
         bool, Option("--dry-run", help="Read and check the records without writing anything.")

@@ -58,7 +58,7 @@ def command(
         Option("--wait-for", metavar="DURATION", help="How long to wait for the source's clients to stop."),
     ] = "10m",
     skip_schema_check: Annotated[
-        bool, Option("--skip-schema-check", help="Do not compare the schema IDs of the two clusters.")
+        bool, Option("--skip-schema-check", help="Do not compare the schemas of the two topics.")
     ] = False,
     force: Annotated[
         bool, Option("--force", help="Do not contact the source, and accept the loss of records.")
