@@ -14,6 +14,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from engine.node.shards.directories import shard_directory
 from tests.support.brokers.cluster import ClusterProcesses
+from tests.support.data.snapshots import snapshot
 from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
@@ -44,7 +45,7 @@ class Host:
     def stop_syncing(self):
         """Choose the state that the next power cut leaves."""
         processes = self.freeze()
-        shutil.copytree(self.directory, self.image, ignore=shutil.ignore_patterns("*.sock"))
+        snapshot(self.directory, self.image, ignore=shutil.ignore_patterns("*.sock"))
         send(processes, signal.SIGCONT)
 
     def cut_power(self):

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import psutil
 
+from tests.support.data.snapshots import snapshot
 from tests.support.machines.hosts import RPK, Lan
 
 MANUAL = Path(__file__).parents[3] / "docs" / "disaster-recovery.md"
@@ -101,7 +102,7 @@ class Site:
         for directory in (self._home, *(host.broker.data_directory for host in self.lan.hosts)):
             shutil.rmtree(directory, ignore_errors=True)
             if os.path.exists(f"{directory}.saved"):
-                shutil.copytree(f"{directory}.saved", directory)
+                snapshot(f"{directory}.saved", directory)
         self.start(*self.hosts)
         self.wait_healthy()
 

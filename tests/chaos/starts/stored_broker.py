@@ -16,6 +16,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from engine.base.exit_codes import ExitCode
 from tests.support.brokers.broker import BrokerFailed, BrokerProcess
 from tests.support.brokers.registry import ask, record
+from tests.support.data.snapshots import forget_origins
 from tests.support.waiting import wait_until
 
 PARTITIONS, COMMITTED, ARCHIVED = 4, 40, 60
@@ -71,6 +72,7 @@ class StoredBroker:
                 assert self.process.stop() == 0
         shutil.rmtree(self.process.data_directory / "cloud_storage_cache", ignore_errors=True)
         subprocess.run(["cp", "-a", "--sparse=always", self.process.directory, self._saved], check=True)
+        forget_origins(self._saved)
 
     def _fill(self):
         admin = AdminClient(self._client)

@@ -22,7 +22,13 @@ from engine.controller.decisions.decision import Decision
 from engine.controller.errors import UnknownRecord
 from engine.controller.tables.snapshot import parts_of, records_of
 from engine.controller.tables.state import CODEC
-from engine.controller.tables.topics import PartitionMetadata, TopicCreated, TopicMetadata
+from engine.controller.tables.topics import (
+    Archive,
+    PartitionMetadata,
+    ReplicasForced,
+    TopicCreated,
+    TopicMetadata,
+)
 from engine.controller.tables.transforms import Transform
 from engine.controller.tables.users import CredentialSet
 from engine.wire.error_codes import ErrorCode
@@ -40,6 +46,8 @@ ADDED_LATER = {
     (CredentialSet, "account_id"),
     (PartitionMetadata, "founders"),
     (PartitionMetadata, "revision"),
+    (PartitionMetadata, "unverified_archive"),
+    (ReplicasForced, "keeps_archives"),
     (TopicCreated, "first_added"),
     (TopicMetadata, "first_added"),
     (Transform, "first_added_partition"),
@@ -146,6 +154,13 @@ def test_founders_and_revision_are_stored_under_their_own_keys():
     assert (partition.to_json(), PartitionMetadata.from_json(body)) == (body, partition)
 
 
+def test_an_unverified_archive_is_stored_under_its_own_key():
+    before, body = example(PartitionMetadata, False), example(PartitionMetadata, False).to_json()
+    after = replace(before, unverified_archive=Archive(manifest="m", start_offset=1, end_offset=2))
+    body |= {"u": ["m", 1, 2]}
+    assert (after.to_json(), PartitionMetadata.from_json(body)) == (body, after)
+
+
 def test_first_added_partition_is_stored_under_its_own_key():
     before = example(Transform, True)
     after, body = replace(before, first_added_partition=3), before.to_json() | {"first_added_partition": 3}
@@ -164,7 +179,9 @@ def test_first_added_partition_of_a_topic_is_stored_under_its_own_key():
 
 
 def test_decision_of_an_earlier_release_is_read():
-    earlier = stored(Decision, True).replace(',"first_added":null', "")
+    earlier = (
+        stored(Decision, True).replace(',"first_added":null', "").replace(',"unverified_archive":null', "")
+    )
     assert decode_decision(earlier.encode()) == example(Decision, True)
 
 

@@ -11,6 +11,7 @@ def test_the_rate_follows_the_property():
     cluster = SimpleNamespace(
         _raft_timing=SimpleNamespace(change_to=lambda timing: None),
         _properties=lambda: ClusterConfig(values, 1).values,
+        _count_hosts=lambda: None,
         _local=SimpleNamespace(shard_count=1),
         groups=SimpleNamespace(recovery=SimpleNamespace(bytes_per_second=0)),
     )

@@ -8,13 +8,14 @@ import pytest
 from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from tests.engine.storage.helpers import append_durably, open_storage, read_values
+from tests.support.data.snapshots import snapshot
 
 PARTITION = TopicPartition("orders", 3)
 
 
 async def crashed(storage, target):
     """Copy the data directory to `target` as SIGKILL would leave it, then close the storage."""
-    shutil.copytree(storage.directory, target)
+    snapshot(storage.directory, target)
     await storage.close()
     return target
 
@@ -104,7 +105,7 @@ async def test_only_a_wal_that_is_missing_after_a_crash_is_reported(tmp_path, re
     await append_durably(storage.create_log(7, PARTITION, TopicConfig()), b"a")
     await crashed(storage, tmp_path / "b")
     path = tmp_path / "c"
-    shutil.copytree(tmp_path / ("a" if clean else "b"), path, ignore=shutil.ignore_patterns(*removed))
+    snapshot(tmp_path / ("a" if clean else "b"), path, ignore=shutil.ignore_patterns(*removed))
     await (await open_storage(path)).close()  # the finding outlasts a start that serves nothing
     for expected in ("wal" in removed and not clean, False):
         storage = await open_storage(path)
@@ -138,7 +139,7 @@ async def test_crash_alone_never_marks_a_log_as_lost(tmp_path):
         if number % 7 == 0:
             await storage.checkpointer.run()
         copy = tmp_path / f"c{number}"
-        shutil.copytree(storage.directory, copy)
+        snapshot(storage.directory, copy)
         again = await open_storage(copy)
         assert not again.lost.ends, number
         assert again.logs[7].end_offset == log.end_offset

@@ -32,6 +32,7 @@ from tests.engine.storage.helpers import (
     read_values,
     wait_durable,
 )
+from tests.support.data.snapshots import snapshot
 from tests.support.quiet_logs import quiet_logs  # noqa: F401  # an autouse fixture
 from tests.support.waiting import until
 
@@ -216,7 +217,7 @@ async def test_a_failed_flush_is_retried_in_another_file_and_survives_a_crash(tm
             await append_durably(log, b"after")
             await storage.context.background.finish_tasks(TIMEOUT_S)
             assert (storage.wal.rotations, log.refusal(), log.tail.has_unwritten) == (1, None, True)
-            shutil.copytree(tmp_path / "data", tmp_path / "crashed")
+            snapshot(tmp_path / "data", tmp_path / "crashed")
     assert await recovered_values(tmp_path / "crashed") == [b"first", b"before", b"retried", b"after"]
 
 
@@ -231,7 +232,7 @@ async def test_a_disk_sees_each_write_while_it_has_no_plain_write(tmp_path, mode
             values.append(b"%d" % len(values))
             await append_durably(log, values[-1])
             assert disk.durable_writes == (0 if is_plain else 1)
-        shutil.copytree(tmp_path / "data", tmp_path / "crashed")
+        snapshot(tmp_path / "data", tmp_path / "crashed")
     assert await recovered_values(tmp_path / "crashed") == values
 
 

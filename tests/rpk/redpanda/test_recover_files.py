@@ -23,6 +23,7 @@ from engine.storage.disk import HostDisk
 from rpk.redpanda import recover as rpk_recover
 from tests.engine.storage.helpers import append_durably, open_storage, read_values
 from tests.support.brokers.broker import BrokerProcess
+from tests.support.data.snapshots import snapshot
 from tests.support.fakes.unreadable import make_unreadable
 from tests.support.waiting import wait_until
 
@@ -94,7 +95,7 @@ def save_shard(directory, partition, *values, set_aside=False):
         await append_durably(log, *values)
         if set_aside:
             await storage.set_aside.take(log, "no partition claims it")
-        shutil.copytree(storage.directory, directory, dirs_exist_ok=True)
+        snapshot(storage.directory, directory, dirs_exist_ok=True)
         await storage.close()
         shutil.rmtree(storage.directory)
 

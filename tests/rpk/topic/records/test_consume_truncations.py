@@ -10,6 +10,7 @@ from confluent_kafka import Consumer, TopicPartition
 
 from tests.support.brokers.broker import BrokerProcess
 from tests.support.data.sample_records import produce
+from tests.support.data.snapshots import snapshot
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
 
 pytestmark = pytest.mark.integration
@@ -28,7 +29,7 @@ class Log:
         """Choose the state that `truncate` leaves."""
         broker = self.broker
         broker.signal(signal.SIGSTOP)
-        shutil.copytree(broker.data_directory, self.image, ignore=shutil.ignore_patterns("*.sock"))
+        snapshot(broker.data_directory, self.image, ignore=shutil.ignore_patterns("*.sock"))
         broker.signal(signal.SIGCONT)
 
     def produce(self, prefix, count):
