@@ -360,7 +360,7 @@ class Cluster:
             self._storage.age,
             recorded_age,
         )
-        # `MetadataCheck` has a copy of the files wait for all voters instead, which may all be copies.
+        # A copied directory waits for all voters instead (`MetadataCheck`), because they may all be copies.
         if self.log.partition.group is not None and not self._storage.lost.is_copy:
             self.log.partition.group.mark_log_lost()
 
@@ -551,7 +551,7 @@ class Cluster:
             self._addresses.save()
 
     def _count_hosts(self) -> None:
-        """Include founders that have yet to register, or an early topic would get fewer replicas than later ones."""
+        """Count registered hosts and unregistered bootstrap brokers, so that the first topics get the full replication factor."""
         brokers = self.controller.state.brokers
         expected = set(self._discovered.membership.founders).difference(brokers.by_id, brokers.removed)
         self._local.cluster_config.set_hosts(count_hosts(brokers.by_id.values()) + len(expected))

@@ -76,7 +76,7 @@ class RecoveryEnd(NamedTuple):
 
 
 class LogSummary(NamedTuple):
-    """What a replica whose log is a copy needs to know of another; see `engine.raft.copied_logs`."""
+    """A replica's log origin and log end, in a `LOG_ORIGINS` response; see `engine.raft.copied_logs`."""
 
     origin: int
     last_term: int = -1

@@ -68,7 +68,7 @@ class FileStatus(NamedTuple):
 
 
 class FileOrigin(NamedTuple):
-    """What distinguishes a file from its copies, also after a reboot."""
+    """A file's inode number and creation time, which survive a reboot but not a copy."""
 
     inode: int
     created_ns: int | None

@@ -198,9 +198,8 @@ class SchemaRecords:
     def _build_codec(self, context: str, schema_id: int | UUID, message: str | None) -> Records | RpkError:
         from engine.schemas.source import InvalidSchema
 
-        registry = connect(
-            self._contexts.run, context
-        )  # a new deadline each time: consuming may last for hours
+        # A new deadline each time: consuming may last for hours.
+        registry = connect(self._contexts.run, context)
         definition = schema_of(registry, schema_id)
         kind = definition.get("schemaType") or "AVRO"
         source = source_of(registry, definition)

@@ -125,7 +125,7 @@ class PartitionMetadata:
     archive: Archive | None = None
     """The data in object storage, or None. Stored in a separate record, not by `to_json`."""
     unverified_archive: Archive | None = None
-    """What `archive` was before an unsafe recovery, until the leader has compared it with the surviving log."""
+    """The value of `archive` before an unsafe recovery, kept until the leader has compared it with the surviving log."""
 
     @property
     def holders(self) -> tuple[int, ...]:

@@ -26,8 +26,8 @@ def record_schema(*names):
 
 @pytest.fixture(scope="module")
 def cli(broker, environment):
-    def run(*words, stdin=None, status=0):
-        result = rpk(environment, "topic", *words, stdin=stdin)
+    def run(*arguments, stdin=None, status=0):
+        result = rpk(environment, "topic", *arguments, stdin=stdin)
         assert result.returncode == status, result.stderr
         return result
 

@@ -78,7 +78,7 @@ class HostDisk(SimulatedDisk):
         return copy
 
     def copy_of_files(self) -> "HostDisk":
-        """Return a `snapshot` whose files were created anew, as by `cp -a`."""
+        """Return a `snapshot` whose files have new creation times, as after `cp -a`."""
         copy = self.snapshot()
         for _, file in sorted(copy.tree.items()):
             file.created = copy.files_created = copy.files_created + 1
