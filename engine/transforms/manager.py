@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from engine.base.clock import Clock
+from engine.base.dry_run import is_dry_run
 from engine.base.errors import OperatingError
 from engine.client.client import Client
 from engine.client.next_record import CommittedRange
@@ -354,7 +355,7 @@ class TransformManager:
         await self.offsets.commit()
 
     async def skip_deleted_input(self, transform: Transform) -> list[str]:
-        """Commit offsets after the input that was deleted unread, and describe it. Raises `OperatingError`."""
+        """Describe the input that was deleted unread and, except in a dry run, commit offsets after it. Raises `OperatingError`."""
         await self.offsets.load()
         notes = []
         async for index, range_ in self._input_ranges(transform):
@@ -363,7 +364,8 @@ class TransformManager:
             if isinstance(range_, OperatingError):
                 notes.append(f"{partition} was not checked for deleted records: {range_}")
             elif known and min(known) < range_.start_offset:
-                self._advance(transform, index, range_.start_offset)
+                if not is_dry_run():
+                    self._advance(transform, index, range_.start_offset)
                 gap = f"offsets {min(known)} to {range_.start_offset - 1}"
                 notes.append(f"the transform skips {gap} of {partition}, which were deleted")
         await self.offsets.commit()

@@ -235,8 +235,7 @@ class Executor:
                 body = _deploy_body(step.key, desired) + desired.code
                 response = client.transforms.deploy(body, before_topic=desired.before_topic)
                 self.notes += [f"{step.key}: {warning}" for warning in (response or {}).get("warnings", ())]
-            # A deploy ends a pause, and resuming a transform that is not paused would skip deleted input.
-            if not self._validate_only and (desired.paused or desired.code is None):
+            if not self._validate_only and (desired.paused or step.action == UPDATE):
                 client.transforms.set_paused(step.key, paused=desired.paused)
 
 

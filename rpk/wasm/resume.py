@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from typer import Argument
+from typer import Argument, Option
 
 from rpk.client.admin import connect
 from rpk.config.run import current
@@ -14,6 +14,7 @@ from rpk.wasm.deployed import find_transform
 EXAMPLES = (
     ("rpk transform resume mask", "on all partitions"),
     ("rpk transform resume mask --dry-run", "only check that it exists"),
+    ("rpk transform resume mask --force", "also skip input that was deleted unread"),
 )
 OUTPUT = {**DONE_FIELDS, "name": "string"}
 DRY_RUN = True
@@ -21,16 +22,21 @@ DRY_RUN = True
 
 def command(
     name: Annotated[str, Argument(metavar="NAME", help="The transform's name.")],
+    force: Annotated[
+        bool, Option("--force", help="Skip records that were deleted before the transform read them.")
+    ] = False,
 ) -> None:
     """Resume a data transform.
 
-    A paused transform continues from the offsets at which it was paused. One that is not paused, but has stopped
-    because its input was deleted, continues without those records; a warning names their offsets.
+    It continues from the offsets at which it was paused. Where its unprocessed input was deleted, it stays stopped
+    unless --force is given; a warning then names the skipped offsets.
     """
     run = current()
     with connect(run) as admin:
         find_transform(admin, name)
-        warnings = admin.transforms.set_paused(name, paused=False)
-    for warning in warnings:
-        run.out.warning(warning)
+        if force:
+            for warning in admin.transforms.resume_after_deleted_input(name):
+                run.out.warning(warning)
+        else:
+            admin.transforms.set_paused(name, paused=False)
     run.out.done(f'transform "{name}" resumed.', name=name)

@@ -31,6 +31,8 @@ class Metadata(Struct, forbid_unknown_fields=True):
     is_paused: bool | None = None
     env: list[Variable] | None = None
     compression: str | None = None
+    skip_deleted_input: bool = False
+    """Continue after records that were deleted before the transform read them. Not in Redpanda."""
 
 
 def _split(body: bytearray) -> tuple[NewTransform, bytes]:
@@ -107,16 +109,17 @@ async def deploy(request: Request, transforms: TransformService) -> object:
 
 @routes.add("PUT", "/v1/transform/{name:path}/meta", dry_run=True)
 async def update(request: Request, transforms: TransformService) -> object:
-    """Pause or resume a transform, or change its environment or compression. Resuming one that is not paused skips deleted input."""
-    body = await read_as(request, Metadata)
-    warnings = await transforms.change(
+    """Pause or resume a transform, or change its environment or compression. `skip_deleted_input: true` continues after input that was deleted unread."""
+    body, name = await read_as(request, Metadata), request.path_params["name"]
+    await transforms.apply(
         ChangeTransform(
-            name=request.path_params["name"],
+            name=name,
             paused=body.is_paused,
             environment=None if body.env is None else as_pairs(body.env),
             compression=body.compression,
         )
     )
+    warnings = await transforms.skip_deleted_input(name) if body.skip_deleted_input else ()
     return {"warnings": warnings} if warnings else None
 
 

@@ -265,21 +265,14 @@ class TransformService:
         if before is not None and not is_dry_run():
             await self._remove_code(before.code)
 
-    async def change(self, command: ChangeTransform) -> Sequence[str]:
-        """Change a transform, and return any warnings.
-
-        A request that only resumes a transform that is not paused makes it continue after deleted input.
-        Ending a pause does not, because the user may not know of that gap yet.
-        """
-        is_resume = command == ChangeTransform(name=command.name, paused=False)
-        if is_resume:
-            await self._controller.catch_up(timeout_ms=TIMEOUT_MS)
-        before = self._controller.transforms.get(command.name)
-        await self.apply(command)
-        if not is_resume or before is None or before.paused or before.on_write or is_dry_run():
+    async def skip_deleted_input(self, name: str) -> Sequence[str]:
+        """Make a transform continue after the input that was deleted unread, and return a warning for each gap."""
+        await self._controller.catch_up(timeout_ms=TIMEOUT_MS)
+        transform = self._controller.transforms.get(name)
+        if transform is None or transform.on_write:
             return ()
         try:
-            return await self._manager.skip_deleted_input(before)
+            return await self._manager.skip_deleted_input(transform)
         except OperatingError as error:
             raise _unreadable(error) from error
 

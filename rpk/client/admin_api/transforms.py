@@ -33,9 +33,13 @@ class Transforms(Area):
         query = {"before_topic": "true"} if before_topic else {}
         return self._client.post(path("transform/deploy"), body, **query)
 
-    def set_paused(self, name: str, *, paused: bool) -> list[str]:
-        """Pause or resume a transform, and return any warnings."""
-        response = self._client.put(path("transform", name, "meta"), {"is_paused": paused})
+    def set_paused(self, name: str, *, paused: bool) -> None:
+        self._client.put(path("transform", name, "meta"), {"is_paused": paused})
+
+    def resume_after_deleted_input(self, name: str) -> list[str]:
+        """Resume a transform without the input that was deleted unread, and return a warning for each gap."""
+        body = {"is_paused": False, "skip_deleted_input": True}
+        response = self._client.put(path("transform", name, "meta"), body)
         return [str(warning) for warning in (response or {}).get("warnings", ())]
 
     def delete(self, name: str) -> None:

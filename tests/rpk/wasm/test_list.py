@@ -1,5 +1,7 @@
 """Tests of the hints that `rpk transform list` and `resume` print for failed and paused transforms."""
 
+import pytest
+
 from tests.support.fakes.admin import FakeAdmin
 
 ERRORED = {"partition": 0, "status": "errored", "lag": 4, "error": "SyntaxError: no", "offset": 2, "line": 3}
@@ -15,13 +17,18 @@ def admin_with(*transforms):
     return FakeAdmin(lambda *_: listed)
 
 
-def test_resume_warns_of_the_skipped_offsets(invoke, monkeypatch):
-    listed = [{"name": "mask", "status": []}]
-    admin = FakeAdmin(lambda _path, body, _address: {"warnings": ["skips 0 to 4"]} if body else listed)
-    monkeypatch.setattr("rpk.wasm.resume.connect", lambda _: admin)
-    result = invoke("transform", "resume", "mask")
+@pytest.mark.parametrize("force", [False, True])
+def test_only_a_forced_resume_skips_deleted_input(invoke, monkeypatch, force):
+    def respond(_path, body, _address):
+        if not body:
+            return [{"name": "mask", "status": []}]
+        assert body == {"is_paused": False} | ({"skip_deleted_input": True} if force else {})
+        return {"warnings": ["skips 0 to 4"]} if force else None
+
+    monkeypatch.setattr("rpk.wasm.resume.connect", lambda _: FakeAdmin(respond))
+    result = invoke("transform", "resume", "mask", *["--force"] * force)
     assert result.status == 0
-    assert "warning: skips 0 to 4" in result.stderr
+    assert ("warning: skips 0 to 4" in result.stderr) == force
 
 
 def test_list_prints_hints_for_failed_and_paused_transforms(invoke, monkeypatch):

@@ -204,13 +204,17 @@ async def set_transform_paused(run, *, paused):
     await run.cluster.http("PUT", "/v1/transform/copy/meta", {"is_paused": paused})
 
 
+async def skip_deleted_input(run, prefix="/v1"):
+    return await run.cluster.http("PUT", f"{prefix}/transform/copy/meta", {"skip_deleted_input": True})
+
+
 async def transform(run, partition):
     """Neither retention nor compaction excuses a missing record."""
     prefix, end = b"%d/%d/" % (run.topic.generation, partition.index), partition.stable_end
 
     async def attempt():
         if partition.trimmed_below > partition.attached_at:
-            await set_transform_paused(run, paused=False)  # accepts the gap that a trim may have left
+            await skip_deleted_input(run)  # accepts the gap that a trim may have left
         records = await fetch(run.cluster, OUTPUT, 0, 0, await run.cluster.list_offset(OUTPUT, 0, LATEST))
         got = [(int(r.headers[0][1]), r.key, r.value) for r in records if r.key.startswith(prefix)]
         required = partition.committed(max(partition.attached_at, partition.trimmed_below), end)

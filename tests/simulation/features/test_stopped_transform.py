@@ -9,7 +9,13 @@ from engine.wire.api_keys import ApiKey
 from tests.simulation.features.cluster import until
 from tests.simulation.features.model import TOPIC
 from tests.simulation.features.operations import kill_all
-from tests.simulation.features.readers import EARLIEST, LATEST, OUTPUT, set_transform_paused
+from tests.simulation.features.readers import (
+    EARLIEST,
+    LATEST,
+    OUTPUT,
+    set_transform_paused,
+    skip_deleted_input,
+)
 from tests.simulation.features.run import Run
 from tests.support.seeds import FIRST_SEED
 
@@ -55,13 +61,15 @@ def test_retention_waits_for_a_paused_transform(mode):
     simulate(scenario, mode)
 
 
-def test_a_transform_stops_at_deleted_input_until_it_is_resumed():
+def test_a_transform_stops_at_deleted_input_until_a_request_skips_it():
     async def scenario(run, cluster):
         model = run.topic.partitions[0]
         model.trimmed_below = model.end // 2
         topics = [{"name": TOPIC, "partitions": [{"partition_index": 0, "offset": model.trimmed_below}]}]
         await cluster.call(ApiKey.DELETE_RECORDS, 1, to=(TOPIC, 0), topics=topics, timeout_ms=10_000)
-        await set_transform_paused(run, paused=False)  # this only ends the pause
+        await set_transform_paused(run, paused=False)
+        await set_transform_paused(run, paused=False)
+        preview = await skip_deleted_input(run, "/v1/dry_run")
         await run._attach()  # a second deploy
         model.attached_at = 0
         await kill_all(run)
@@ -71,9 +79,10 @@ def test_a_transform_stops_at_deleted_input_until_it_is_resumed():
         gap = f"offsets 0 to {model.trimmed_below - 1}"
         assert status["status"] == "errored"
         assert gap in status["error"]
-        assert "rpk transform resume copy" in conditions()["transform_input_deleted"].fix
+        assert "rpk transform resume copy --force" in conditions()["transform_input_deleted"].fix
 
-        response = await cluster.http("PUT", "/v1/transform/copy/meta", {"is_paused": False})
+        response = await skip_deleted_input(run)
+        assert preview["warnings"] == response["warnings"]
         assert [gap in warning for warning in response["warnings"]] == [True]
         await run.check(["transform"])
         await until(lambda: "transform_input_deleted" not in conditions(), "the condition does not end")
