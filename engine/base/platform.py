@@ -82,11 +82,18 @@ def _sync_file_range() -> Callable[[int, int, int], int]:
     return lambda *arguments: ctypes.get_errno() if function(*arguments, write_and_wait) else 0
 
 
-def creation_time_ns(path: str) -> int | None:
-    """Return when a file was created, or None if the system does not record that. Raises OSError."""
+@cache
+def _statx() -> Callable[..., int] | None:
     import ctypes  # os.statx needs Python 3.15
 
-    statx = getattr(ctypes.CDLL(None, use_errno=True), "statx", None)
+    return getattr(ctypes.CDLL(None, use_errno=True), "statx", None)
+
+
+def creation_time_ns(path: str) -> int | None:
+    """Return when a file was created, or None if the system does not record that. Raises OSError."""
+    import ctypes
+
+    statx = _statx()
     if statx is None:
         return None
     current_directory, birth_time, birth_time_at = -100, 0x800, 80

@@ -64,6 +64,20 @@ async def test_only_copied_files_are_a_copy_until_it_is_confirmed(tmp_path, comm
     assert [await observe(tmp_path / "data") for _ in range(2)] == [expected] * 2
 
 
+async def test_restoring_only_the_changed_files_after_a_crash_is_a_copy(tmp_path):
+    """rsync skips the checkpoint if none was written since the backup."""
+    storage = await open_storage(tmp_path / "data")
+    log = storage.create_log(1, TopicPartition("t", 0), TopicConfig())
+    await append_durably(log, b"kept")
+    await storage.checkpointer.run()
+    shell("cp -a data backup", tmp_path)
+    await append_durably(log, b"forgotten")
+    shell("cp -al data crashed && cmp backup/checkpoint crashed/checkpoint", tmp_path)
+    await storage.close()
+    shell("cp -a --remove-destination backup/wal backup/kafka crashed", tmp_path)
+    assert await observe(tmp_path / "crashed") == (True, True)
+
+
 async def test_confirming_a_copy_leaves_its_logs_marked(tmp_path):
     await back_up(tmp_path)
     storage = await open_storage(tmp_path / "running")
@@ -99,4 +113,4 @@ def test_the_creation_time_is_the_one_that_stat_prints(tmp_path):
     ],
 )
 def test_inode_numbers_count_only_without_creation_times(recorded, found, expected):
-    assert is_copy({ORIGIN_KEY: recorded}, 7, [FileOrigin(*found)]) == expected
+    assert is_copy({ORIGIN_KEY: recorded}, 7, [FileOrigin(*found)], {}) == expected
