@@ -10,7 +10,8 @@ CANNOT_LOAD = Kind(
     name="coordinator_cannot_load",
     area="coordinators",
     summary="{subject} cannot be loaded, so its groups or transactions have no coordinator",
-    fix="repair the partition's storage (rpk cluster health), or restart this broker so that another replica leads",
+    fix="repair the partition's storage (rpk cluster health), or restart this broker so that another replica leads; "
+    "if the only replica stays unreadable, stop the broker and replace the damaged file with a copy from ddrescue",
     logger=_log,
     critical=True,
     after_s=5.0,

@@ -26,19 +26,6 @@ class RecordLog(Protocol):
         """Yield every retained record in order and batch by batch, as (offset, key, value, timestamp in ms)."""
         ...
 
-    @property
-    def skipped(self) -> Sequence[object]:
-        """The damaged ranges that the last `replay` skipped."""
-        ...
-
-    def has_regained_records(self) -> bool:
-        """Return whether one of the `skipped` ranges can be read again."""
-        ...
-
-    async def settled(self) -> None:
-        """Wait until no earlier append can still be committed."""
-        ...
-
 
 class InternalTopic(Protocol):
     """The internal topic in which a coordinator stores its state."""

@@ -10,7 +10,7 @@ from typing import Generic
 
 from engine.base.clock import Clock
 from engine.base.errors import OperatingError
-from engine.base.tasks import TaskSet, end_tasks, enter_task
+from engine.base.tasks import end_tasks, enter_task
 from engine.coordinator.conditions import CANNOT_CREATE_TOPIC, CANNOT_LOAD
 from engine.coordinator.errors import CoordinatorError
 from engine.coordinator.latest_records import NeedsHistory
@@ -64,7 +64,6 @@ class CoordinatorRuntime(Generic[ShardT]):
         self._needs_history = needs_history
         self._partition_count: int | None = None
         self._loading: set[asyncio.Task[None]] = set()
-        self._reloads = TaskSet()
         self._creating = asyncio.Lock()
         self._closed = False
 
@@ -84,7 +83,6 @@ class CoordinatorRuntime(Generic[ShardT]):
         """Fail pending requests with NOT_COORDINATOR, and complete pending writes."""
         self._closed = True
         await end_tasks(*self._loading)
-        await self._reloads.stop()
         await asyncio.gather(*(runtime.close() for runtime in self.partitions.values()))
 
     def _leadership_changed(self, partition: int) -> None:
@@ -110,9 +108,6 @@ class CoordinatorRuntime(Generic[ShardT]):
         log = self._topic.open(partition)
         if log is None:
             return None
-        return self._start_load(partition, log)
-
-    def _start_load(self, partition: int, log: RecordLog) -> PartitionRuntime[ShardT]:
         runtime = self._new_runtime(partition, log)
         task = asyncio.get_running_loop().create_task(self._load(partition, runtime))
         self._loading.add(task)
@@ -147,18 +142,6 @@ class CoordinatorRuntime(Generic[ShardT]):
             runtime = self._new_runtime(partition, runtime.log)
         if self._after_load is not None:
             runtime.step(self._after_load, runtime.shard)
-        if runtime.log.skipped:
-            self._reloads.spawn(self._reload_when_readable(partition, runtime))
-
-    async def _reload_when_readable(self, partition: int, runtime: PartitionRuntime[ShardT]) -> None:
-        """Replace a shard that was loaded without some records, once they return."""
-        while runtime.phase is Phase.SERVING and not runtime.log.has_regained_records():  # noqa: ASYNC110  # rare
-            await asyncio.sleep(LOAD_RETRY_SECONDS)
-        if runtime.phase is Phase.SERVING:
-            await runtime.close()
-            await runtime.log.settled()
-            if self.partitions.get(partition) is runtime and not self._closed:
-                self._start_load(partition, runtime.log)
 
     def _failed(self, failure: Exception) -> None:
         self.on_failure(failure)

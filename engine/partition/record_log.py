@@ -10,9 +10,8 @@ from functools import partial
 
 from engine.base.clock import Clock
 from engine.base.errors import OperatingError
-from engine.base.tasks import settle
 from engine.partition.partition import Partition
-from engine.storage.damage import Damage
+from engine.storage.damage import Unreadable
 from engine.storage.replay import replay
 from engine.wire.batch_header import BatchHeader
 from engine.wire.error_codes import ErrorCode
@@ -114,8 +113,6 @@ class RecordLog:
         self._loop = loop
         self._waiting: list[_Append] = []
         self._waiting_bytes = 0
-        self.skipped: list[Damage] = []
-        """The damaged ranges that the last `replay` skipped."""
 
     async def append(self, records: Sequence[KeyValue]) -> int:
         """Append `records` (at least one) together; return the offset of the last once they are committed.
@@ -152,38 +149,23 @@ class RecordLog:
     async def replay(self) -> AsyncIterator[list[Entry]]:
         """Yield the (offset, key, value, timestamp in ms) of every committed record, batch by batch.
 
-        Damage that is `Partition.unrecoverable` is skipped, so only the damaged records are lost. Raises
-        `engine.storage.errors.StorageError`, `DecodeError` or `OSError` if the log cannot be read; newly
-        found damage is recorded shortly afterwards.
+        Corrupt records that are `Partition.unrecoverable` are skipped. Unreadable ones are not, because they may
+        return. Raises `engine.storage.errors.StorageError`, `DecodeError` or `OSError` if the log cannot be
+        read; newly found damage is recorded shortly afterwards.
         """
-        log, self.skipped = self._partition.log, []
+        log = self._partition.log
         if log.damage:
             await log.context.scrubber.retry_unreadable(log)
         for start, upto in self._intact_ranges():
             async for header, batch in replay(log, start, partial(log.all_batches, upto=upto, wait=False)):
                 yield _entries(self._partition, header, batch, start)
 
-    def has_regained_records(self) -> bool:
-        """Return whether a range that `replay` skipped has become readable, at least in part."""
-        damage = self._partition.log.damage
-        return any(
-            sum(max(min(part.end, old.end) - max(part.start, old.start), 0) for part in damage)
-            < old.end - old.start
-            for old in self.skipped
-        )
-
-    async def settled(self) -> None:
-        """Wait until the records that were appended so far are committed, or are known not to be."""
-        done: asyncio.Future[ErrorCode] = self._loop.create_future()
-        self._partition.when_committed_while_leading(self._partition.end_offset, partial(settle, done))
-        await done
-
     def _intact_ranges(self) -> Iterator[tuple[int, int]]:
         partition = self._partition
         start, upto = partition.log_start_offset, partition.high_watermark
         if partition.unrecoverable:
             for damage in partition.log.damage:
-                if damage.end <= start or damage.start >= upto:
+                if isinstance(damage, Unreadable) or damage.end <= start or damage.start >= upto:
                     continue
                 _logger.error(
                     "%s: skipping offsets %d to %d, they are damaged on disk and no replica has an intact copy",
@@ -191,7 +173,6 @@ class RecordLog:
                     damage.start,
                     damage.end,
                 )
-                self.skipped.append(damage)
                 if damage.start > start:
                     yield start, damage.start
                 start = damage.end

@@ -42,6 +42,15 @@ class Unreadable(Damage):
 
     __slots__ = ()
 
+    def __eq__(self, other: object) -> bool:
+        """Differ from corruption of the same range, which it becomes when the disk remaps the block."""
+        return isinstance(other, Unreadable) and tuple(self) == tuple(other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = Damage.__hash__
+
 
 def is_unreadable(damage: Iterable[Damage]) -> bool:
     """Return whether any of the damage is from a read error."""

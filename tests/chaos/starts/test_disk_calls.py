@@ -6,6 +6,7 @@ import re
 import zlib
 
 import pytest
+from confluent_kafka import KafkaException
 
 from engine.storage.scrubber import UNREADABLE_WAIT_S
 from tests.chaos.starts.stored_broker import Fault, StoredBroker
@@ -106,10 +107,11 @@ def test_a_sample_of_the_calls_may_fail(killed):
 
 
 @pytest.mark.soak
-def test_records_that_stay_unreadable_are_skipped_until_they_return(stopped):
+def test_a_coordinator_waits_for_records_that_stay_unreadable(stopped):
     switch = stopped.inject(Fault(r"read data/.*/(__consumer_offsets|__transaction_state|decided)/.*\.log"))
     with stopped.process:
-        assert stopped.committed(timeout_s=3 * UNREADABLE_WAIT_S) < 0
+        with pytest.raises(KafkaException):
+            stopped.committed(timeout_s=1.5 * UNREADABLE_WAIT_S)
         wait_until(lambda: "producers in a damaged part" in stopped.process.log())
         assert not stopped.health()["is_healthy"]
         switch.unlink()

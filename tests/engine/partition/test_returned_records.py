@@ -1,4 +1,4 @@
-"""State that was loaded without unreadable records notices their return."""
+"""Unreadable records may return, so state is either not loaded without them or notices their return."""
 
 import asyncio
 
@@ -8,18 +8,32 @@ from engine.partition.errors import PartitionError
 from engine.partition.partition import READ_COMMITTED
 from engine.partition.record_log import RecordLog
 from engine.storage.damage import Damage, Unreadable
+from engine.storage.errors import DamagedRecords
+from engine.storage.scrubber import UNREADABLE_WAIT_S
 from engine.wire.records import build_batch
 from tests.engine.partition.conftest import committed
 
 
-@pytest.mark.parametrize(("still_damaged", "is_regained"), [((0, 6), False), ((0, 1), True), ((6, 8), True)])
-def test_a_part_of_a_skipped_range_counts_as_regained(with_local_broker, still_damaged, is_regained):
+def test_a_record_log_skips_corrupt_records_but_never_unreadable_ones(with_local_broker, monkeypatch):
+    monkeypatch.setattr("engine.storage.scrubber._is_readable", lambda *_: False)
+
     async def scenario(broker):
         partition = await broker.partition()
-        log = RecordLog(partition, broker.clock, asyncio.get_running_loop())
-        log.skipped = [Unreadable(0, 6, 0, 600), Damage(9, 9, 900, 910)]
-        partition.log.damage = (Damage(*still_damaged, 0, 1),)
-        assert log.has_regained_records() is is_regained
+        records = RecordLog(partition, broker.clock, asyncio.get_running_loop())
+        for key in b"a", b"b", b"c":
+            await records.append([(key, b"v")])
+        log = partition.log
+        second = (1, 2, log.size_bytes // 3, log.size_bytes * 2 // 3)
+
+        async def keys():
+            return [entry[1] async for entries in records.replay() for entry in entries]
+
+        log.context.scrubber.note(log, Unreadable(*second))
+        broker.clock.advance(2 * UNREADABLE_WAIT_S)
+        with pytest.raises(DamagedRecords):
+            await keys()
+        log.context.scrubber.note(log, Damage(*second))
+        assert await keys() == [b"a", b"c"]
 
     with_local_broker(scenario)
 

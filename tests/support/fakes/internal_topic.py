@@ -41,8 +41,6 @@ class FakeLog:
 
         self._commits.spawn(commit())
 
-    skipped = ()
-
     async def replay(self):
         if self.failure is not None:
             raise self.failure
