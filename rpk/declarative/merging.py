@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import os
 import stat
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from engine.base.nesting import flattened, parse_json
 from rpk.client.kafka.addresses import KINDS_WITH_ADDRESSES
 from rpk.config.cluster_file import ClusterFile
 from rpk.config.typed_yaml import Document, Steps
@@ -57,11 +57,10 @@ def _is_json_cluster_file(path: str) -> bool:
     if not path.lower().endswith(".json"):
         return False
     try:
-        document = json.loads((files.read_text(path) or "").removeprefix("\ufeff"))
+        # Only the top level decides. Reading a cluster file reports the depth limit.
+        document = parse_json(flattened((files.read_text(path) or "").removeprefix("\ufeff").encode()))
     except ValueError:
         return False
-    except RecursionError:
-        return True  # reading it reports the depth limit
     names = document.keys() if isinstance(document, dict) else set()
     return bool(names - {"properties"}) and names <= set(ClusterFile.__struct_fields__)
 
