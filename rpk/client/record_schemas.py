@@ -2,23 +2,22 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Protocol
 from uuid import UUID
 
 from engine.model.schema_tag import HEADERS, split_tag, tag_header
 from rpk.client.registry import SUBJECT_UNKNOWN, connect
-from rpk.client.schema_contexts import split_subject
+from rpk.client.schema_contexts import ContextHidden
+from rpk.client.schema_definitions import schema_of, source_of, split_subject
 from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
 
 if TYPE_CHECKING:
-    from typing import Any
-
     from engine.model.schema_tag import Headers
     from engine.schemas.cell_types import ColumnTypes
-    from engine.schemas.source import Source
-    from rpk.client.registry import RegistryClient
     from rpk.client.schema_contexts import TopicContexts
+    from rpk.config.run import Run
 
 BY_TOPIC = "topic"
 """The schema argument that selects the latest schema of the topic's subject."""
@@ -44,34 +43,26 @@ class Records(Protocol):
         """Return whether the JSON text from `decode` encodes to the same record."""
 
 
-_Codecs = dict[tuple[str, int | UUID, str | None], Records | RpkError]
-"""Codecs, or why there is none, by context, schema and Protobuf message."""
-
-
 class TopicSchemas(dict[str, "SchemaRecords"]):
-    """The `SchemaRecords` of each topic, created on first use. Topics of one context share their codecs."""
+    """The `SchemaRecords` of each topic, created on first use. They share the schemas that they fetch."""
 
     def __init__(self, contexts: TopicContexts) -> None:
         super().__init__()
         self.contexts = contexts
-        self._codecs: _Codecs = {}
+        self._cache = _SchemaCache(contexts.run)
 
     def __missing__(self, topic: str) -> SchemaRecords:
-        records = self[topic] = SchemaRecords(self.contexts, topic, self._codecs)
+        records = self[topic] = SchemaRecords(self.contexts, topic, self._cache)
         return records
 
 
 class SchemaRecords:
-    """Encodes and decodes the records of one topic in its context, fetching each schema from the registry once."""
+    """Encodes and decodes the records of one topic in its context."""
 
-    def __init__(self, contexts: TopicContexts, topic: str, codecs: _Codecs) -> None:
+    def __init__(self, contexts: TopicContexts, topic: str, cache: _SchemaCache) -> None:
         self._contexts = contexts
         self._topic = topic
-        self._codecs = codecs
-        self._known: dict[tuple[int | UUID, str | None], Records | RpkError] = {}
-        self._latest: dict[str, tuple[str, int]] = {}
-        self._latest_ids: dict[str, int] = {}
-        self._key_schemas: dict[int, bool] = {}
+        self._cache = cache
         self.outage: RpkError | None = None
         """The last failure to fetch a schema that says nothing about the record, unlike an unknown schema ID."""
 
@@ -89,11 +80,15 @@ class SchemaRecords:
         name. Raises ValueError if the text does not match the schema, and RpkError if the schema is
         unavailable.
         """
+        tag: int | UUID
         if schema != BY_TOPIC and not schema.isdecimal():
-            guid = UUID(schema)
-            return b"\1" + guid.bytes + self._records(guid, message).encode(text)
-        schema_id = self.latest_id(subject) if schema == BY_TOPIC else int(schema)
-        return b"\0" + schema_id.to_bytes(4, "big") + self._records(schema_id, message).encode(text)
+            tag = UUID(schema)
+            prefix = b"\1" + tag.bytes
+        else:
+            tag = self.latest_id(subject) if schema == BY_TOPIC else int(schema)
+            prefix = b"\0" + tag.to_bytes(4, "big")
+        context = self._contexts.to_write(self._topic, tag)
+        return prefix + _usable(self._cache.codec(context, tag, message)).encode(text)
 
     def decode(self, data: bytes, headers: Headers | None = None, side: str = "value") -> bytes:
         """Decode a record's key or value, selected by `side`, to JSON. Raises ValueError and RpkError."""
@@ -105,17 +100,26 @@ class SchemaRecords:
                 else f"the header {HEADERS[side]} is neither a schema id nor a GUID"
             )
         schema, payload = tagged
-        return self._records(schema, None).decode(payload)
+        return self.codec(schema).decode(payload)
 
     def message_name(self, data: bytes, headers: Headers | None, side: str) -> str | None:
         """Return the Protobuf message name of a key or value that `decode` accepted, or None for other schema types."""
         tagged = split_tag(data, headers, side)
-        locate = tagged and getattr(self._records(tagged[0], None), "locate", None)
+        locate = tagged and getattr(self.codec(tagged[0]), "locate", None)
         return str(locate(tagged[1])[0]) if tagged and locate else None
 
     def codec(self, schema: int | UUID, message: str | None = None) -> Records:
         """Return the codec of a schema. `message` is the Protobuf message that it encodes. Raises RpkError."""
-        return self._records(schema, message)
+        try:
+            codec = self._cache.codec(self._contexts.to_read(self._topic, schema), schema, message)
+        except RpkError as error:
+            self.outage = error
+            raise
+        if not isinstance(codec, RpkError):
+            return codec
+        if codec.code == HTTPStatus.NOT_FOUND:  # a registry has its own codes, so this is another server
+            self.outage = codec
+        return _usable(codec)
 
     def is_json(self, schema: int | UUID) -> bool:
         """Return whether a schema is a JSON Schema. Raises RpkError."""
@@ -125,81 +129,97 @@ class SchemaRecords:
 
     def may_encode_keys(self, schema: int) -> bool:
         """Return False if the registry reports that a schema is registered only for values."""
-        if schema not in self._key_schemas:
-            try:
-                with self._contexts.connect(self._topic) as registry:
-                    subjects = [each["subject"] for each in registry.versions_of_id(schema)]
-            except RpkError:
-                subjects = []
-            self._key_schemas[schema] = not subjects or not all(each.endswith("-value") for each in subjects)
-        return self._key_schemas[schema]
+        try:
+            return self._cache.may_encode_keys(self._contexts.to_read(self._topic, schema), schema)
+        except RpkError:
+            return True
 
     def latest_id(self, subject: str) -> int:
         """Return the ID of a subject's latest schema. Raises RpkError, also for a subject of another context."""
-        if (schema_id := self._latest_ids.get(subject)) is not None:
-            return schema_id
-        context, schema_id = self._latest_version(subject)
-        if context != (own := self._contexts.of(self._topic)):
+        context = split_subject(subject)[0] or self._contexts.to_write(self._topic, subject)
+        schema_id = self._cache.latest_id(context, subject)
+        if not self._is_own(context, schema_id):
             raise UsageError(
                 f"subject {subject} is not in the schema context of topic {self._topic}",
-                cause=f"consumers would look up its ID in the context '{own}'",
+                cause=f"consumers would look up its ID in the context '{self._contexts.of(self._topic)}'",
                 hint="register the schema in that context, and use that subject",
             )
-        self._latest_ids[subject] = schema_id
         return schema_id
 
     def latest_codec(self, subject: str) -> tuple[Records, int | None]:
         """Return the codec of any subject's latest schema, and its ID if it is in the topic's context. Raises RpkError."""
-        context, schema_id = self._latest_version(subject)
-        codec = self._shared_codec(context, schema_id, None)
-        if isinstance(codec, RpkError):
-            raise codec.with_traceback(None)
-        return codec, schema_id if context == self._contexts.of(self._topic) else None
+        context = split_subject(subject)[0] or self._contexts.to_read(self._topic, subject)
+        schema_id = self._cache.latest_id(context, subject)
+        codec = _usable(self._cache.codec(context, schema_id, None))
+        with suppress(ContextHidden):
+            if self._is_own(context, schema_id):
+                return codec, schema_id
+        return codec, None
 
-    def _latest_version(self, subject: str) -> tuple[str, int]:
-        """Return the context and ID of a subject's latest schema. An unqualified subject is in the topic's context."""
-        if subject not in self._latest:
-            registry = self._contexts.connect(self._topic)
+    def _is_own(self, context: str, schema_id: int) -> bool:
+        """Return whether the topic's records can name this schema by its ID. Raises ContextHidden."""
+        # With a hidden context, `to_write` succeeds only if all contexts agree on the ID.
+        own = self._contexts.to_write(self._topic, schema_id)
+        return own == context or self._contexts.of(self._topic) is None
+
+
+def _usable(codec: Records | RpkError) -> Records:
+    if isinstance(codec, RpkError):
+        raise codec.with_traceback(None)  # otherwise the traceback grows with each record
+    return codec
+
+
+class _SchemaCache:
+    """The registry's responses by context, each requested once. Methods raise RpkError."""
+
+    def __init__(self, run: Run) -> None:
+        self._run = run
+        self._codecs: dict[tuple[str, int | UUID, str | None], Records | RpkError] = {}
+        self._latest_ids: dict[tuple[str, str], int] = {}
+        self._key_schemas: dict[tuple[str, int], bool] = {}
+
+    def codec(self, context: str, schema: int | UUID, message: str | None) -> Records | RpkError:
+        """Return the codec of a schema and Protobuf message, or the error if the schema is missing or invalid."""
+        key = context, schema, message
+        if (codec := self._codecs.get(key)) is None:
             try:
-                definition = registry.version(subject, "latest")
+                codec = self._build_codec(*key)
             except NotFound as error:
-                if error.code == SUBJECT_UNKNOWN:
-                    name = registry.full_name(subject)
-                    error.hint = f"register a schema with rpk registry schema create {name} --schema FILE"
-                raise
-            context = split_subject(subject)[0] or self._contexts.of(self._topic)
-            self._latest[subject] = context, int(definition["id"])
-        return self._latest[subject]
+                codec = error
+            self._codecs[key] = codec
+        return codec
 
-    def _shared_codec(self, context: str, schema_id: int | UUID, message: str | None) -> Records | RpkError:
-        key = context, schema_id, message
-        if key not in self._codecs:
-            try:
-                self._codecs[key] = self._build_codec(*key)
-            except NotFound as error:  # cache the failure too
-                self._codecs[key] = error
-        return self._codecs[key]
+    def latest_id(self, context: str, subject: str) -> int:
+        """Return the ID of a subject's latest schema."""
+        if (schema_id := self._latest_ids.get((context, subject))) is None:
+            with connect(self._run, context) as registry:
+                try:
+                    schema_id = int(registry.version(subject, "latest")["id"])
+                except NotFound as error:
+                    if error.code == SUBJECT_UNKNOWN:
+                        name = registry.full_name(subject)
+                        error.hint = f"register a schema with rpk registry schema create {name} --schema FILE"
+                    raise
+            self._latest_ids[context, subject] = schema_id
+        return schema_id
 
-    def _records(self, schema_id: int | UUID, message: str | None) -> Records:
-        known = self._known.get((schema_id, message))
-        if known is None:
+    def may_encode_keys(self, context: str, schema: int) -> bool:
+        """Return False if the registry reports that a schema is registered only for values."""
+        if (context, schema) not in self._key_schemas:
             try:
-                known = self._shared_codec(self._contexts.of(self._topic), schema_id, message)
-            except RpkError as error:
-                self.outage = error
-                raise
-            self._known[schema_id, message] = known
-        if isinstance(known, RpkError):
-            if known.code == HTTPStatus.NOT_FOUND:  # a registry has its own codes, so this is another server
-                self.outage = known
-            raise known.with_traceback(None)  # otherwise the traceback grows with each record
-        return known
+                with connect(self._run, context) as registry:
+                    subjects = [each["subject"] for each in registry.versions_of_id(schema)]
+            except RpkError:
+                subjects = []
+            only_values = subjects and all(each.endswith("-value") for each in subjects)
+            self._key_schemas[context, schema] = not only_values
+        return self._key_schemas[context, schema]
 
     def _build_codec(self, context: str, schema_id: int | UUID, message: str | None) -> Records | RpkError:
         from engine.schemas.source import InvalidSchema
 
         # A new deadline each time: consuming may last for hours.
-        registry = connect(self._contexts.run, context)
+        registry = connect(self._run, context)
         definition = schema_of(registry, schema_id)
         kind = definition.get("schemaType") or "AVRO"
         source = source_of(registry, definition)
@@ -223,32 +243,3 @@ class SchemaRecords:
             return OperationFailed(
                 f"schema {schema_id} cannot be used", cause=str(error), name="INVALID_SCHEMA"
             )
-
-
-def schema_of(registry: RegistryClient, schema: int | UUID) -> dict[str, Any]:
-    """Return the schema with this id or GUID. Raises NotFound."""
-    definition: dict[str, Any] = (
-        registry.schema_by_id(schema) if isinstance(schema, int) else registry.schema_by_guid(str(schema))
-    )
-    return definition
-
-
-def source_of(registry: RegistryClient, definition: dict[str, Any]) -> Source:
-    """Return the schema with its transitive references, dependencies first."""
-    from engine.schemas.source import Reference, Source
-
-    used: dict[str, str] = {}
-
-    def add(schema: dict[str, Any], context: str | None) -> None:
-        """context: that of the schema's unqualified references, if it is not the client's."""
-        for each in schema.get("references") or ():
-            if each["name"] not in used:
-                named, name = split_subject(each["subject"])
-                inner_context = named or context
-                subject = f":{inner_context}:{name}" if inner_context else name
-                inner = registry.version(subject, each["version"], deleted=True)
-                add(inner, inner_context)
-                used.setdefault(each["name"], inner["schema"])
-
-    add(definition, None)
-    return Source(definition["schema"], tuple(Reference(*each) for each in used.items()))

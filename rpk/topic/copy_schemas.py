@@ -7,20 +7,19 @@ Registry knows, or if a record header has its id or GUID.
 
 from __future__ import annotations
 
-import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import Any
 from uuid import UUID
 
 from engine.model.schema_tag import HEADERS, TAG_BYTES_MAX, split_tag, tag_header
 from engine.model.topic_config import SCHEMA_CONTEXT
 from rpk.client.net.broken_connection import WireError
-from rpk.client.record_schemas import schema_of, source_of
 from rpk.client.records.raw_records import RawRecord, key_and_value, payload_fields
 from rpk.client.registry import RegistryClient, connect
 from rpk.client.schema_contexts import DEFAULT_CONTEXT, TopicContexts
+from rpk.client.schema_definitions import comparable, schema_of, unformatted
+from rpk.config.address_sources import REGISTRY
 from rpk.config.run import Run
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 
@@ -36,8 +35,8 @@ class SchemaCheck:
 
     def __init__(self, source: TopicContexts, destination: TopicContexts, alternative: str = _SKIP) -> None:
         """Within one cluster, `source` is `destination`. alternative: for hints, how to proceed without the check."""
-        self._source = source
-        self._destination = destination
+        self.source = source
+        self.destination = destination
         self._alternative = alternative
         self._seen: defaultdict[tuple[str, str], set[int | UUID]] = defaultdict(set)
         """The ids that need no further check, by source and destination topic."""
@@ -64,29 +63,49 @@ class SchemaCheck:
         """Like `check`, for one id or GUID."""
         if isinstance(number, int) and not 0 < number < 2**31:
             return
-        if self._source is self._destination and source == destination:
+        if self.source is self.destination and source == destination:
             return
         if len(self._compared) >= LOOKUPS_MAX:
             if self._listed is None:
                 with self._explaining_errors("source", number):
-                    self._listed = _listed_ids(self._source.run)
+                    self._listed = _listed_ids(self.source.run)
             if number not in self._listed:
                 return
-        contexts = self._source.of(source), self._destination.of(destination)
-        if self._source is self._destination and contexts[0] == contexts[1]:
+        try:
+            contexts = self.source.to_read(source, number), self.destination.to_write(destination, number)
+        except RpkError as error:
+            # Hidden contexts need the registry. A cluster that has none has no contexts to compare either.
+            if self._lacks_registry(error, source, destination):
+                return
+            raise
+        if self.source is self.destination and contexts[0] == contexts[1]:
             return
         if (*contexts, number) not in self._compared:
             self._compare(*contexts, number)
             self._compared.add((*contexts, number))
         self._seen[source, destination].add(number)
 
+    def check_again(self) -> None:
+        """Check the ids of earlier calls in the contexts that their topics have now. Raises like `check`."""
+        for (source, destination), numbers in self._seen.items():
+            for number in tuple(numbers):
+                self.check_id(source, destination, number)
+
+    def _lacks_registry(self, error: RpkError, *topics: str) -> bool:
+        return (
+            error.name == "CONNECTION_REFUSED"
+            and self.source is self.destination
+            and self.source.run.settings.is_default(REGISTRY.key)
+            and None in map(self.source.of, topics)
+        )
+
     def _compare(self, source_context: str, destination_context: str, number: int | UUID) -> None:
-        with self._explaining_errors("source", number), connect(self._source.run, source_context) as registry:
+        with self._explaining_errors("source", number), connect(self.source.run, source_context) as registry:
             if (at_source := _schema(registry, number)) is None:
                 return
         with (
             self._explaining_errors("destination", number),
-            connect(self._destination.run, destination_context) as registry,
+            connect(self.destination.run, destination_context) as registry,
         ):
             at_destination = _schema(registry, number)
         if at_destination != at_source:
@@ -145,26 +164,17 @@ def _tags(payload: bytes) -> Iterable[bytes]:
     ]
 
 
-def _schema(registry: RegistryClient, number: int | UUID) -> tuple[Any, ...] | None:
+def _schema(registry: RegistryClient, number: int | UUID) -> object:
     """Return a schema in a form that is independent of the registry's formatting, or None if it does not exist."""
     try:
         definition = schema_of(registry, number)
     except NotFound:
         return None
-    kind = definition.get("schemaType") or "AVRO"
-    references: object
     if isinstance(number, int):
-        # The same subject and version can hold another schema in another context or registry.
-        references = {name: _parsed(kind, text) for name, text in source_of(registry, definition).references}
-    else:  # a GUID may belong to any context
-        references = sorted(
-            (each["name"], each["subject"], each["version"]) for each in definition.get("references") or ()
-        )
-    return kind, _parsed(kind, definition.get("schema", "")), references
-
-
-def _parsed(kind: str, text: str) -> object:
-    try:
-        return text.split() if kind == "PROTOBUF" else json.loads(text)
-    except ValueError:
-        return text
+        return comparable(registry, definition)
+    # A GUID may belong to any context, so its references are compared by name.
+    kind = definition.get("schemaType") or "AVRO"
+    references = sorted(
+        (each["name"], each["subject"], each["version"]) for each in definition.get("references") or ()
+    )
+    return kind, unformatted(kind, definition.get("schema", "")), references

@@ -140,7 +140,8 @@ def produce(call: Call, params: ProduceParams) -> Plan:
 def _topic_schemas(call: Call, destinations: Iterable[Destination]) -> TopicSchemas:
     contexts = TopicContexts(call.run)
     for each in destinations:
-        contexts.remember(each.name, each.limits.configs)
+        if not each.limits.unchecked:
+            contexts.remember(each.name, each.limits.configs)
     return TopicSchemas(contexts)
 
 

@@ -29,16 +29,23 @@ class SchemaVersions(TypedDict):
     versions: list[SubjectVersion]
 
 
+def _ids(call: Call, schema: str, topic: str | None) -> list[tuple[str, int]]:
+    """Return the contexts and IDs of a schema. If the topic's context is hidden, a GUID has those of all contexts."""
+    contexts = TopicContexts(call.run)
+    if schema.isdigit():
+        return [(DEFAULT_CONTEXT if topic is None else contexts.to_read(topic, int(schema)), int(schema))]
+    own = DEFAULT_CONTEXT if topic is None else contexts.of(topic)
+    with registry.connect(call.run, DEFAULT_CONTEXT) as client:
+        entries = client.get(f"/schemas/guids/{registry.segment(schema)}/ids")
+    return [(each["context"], each["id"]) for each in entries if own in (None, each["context"])]
+
+
 def versions(call: Call, params: SchemaIdParams) -> SchemaVersions:
     """Return the subject versions that have this schema, in the topic's context or else the default one."""
-    context = DEFAULT_CONTEXT if params.topic is None else TopicContexts(call.run).of(params.topic)
-    with registry.connect(call.run, context) as client:
-        if params.schema.isdigit():
-            ids = [int(params.schema)]
-        else:
-            entries = client.get(f"/schemas/guids/{registry.segment(params.schema)}/ids")
-            ids = [entry["id"] for entry in entries if entry["context"] == context]
-        registered = [each for schema_id in ids for each in client.versions_of_id(schema_id)]
+    registered = []
+    for context, schema_id in _ids(call, params.schema, params.topic):
+        with registry.connect(call.run, context) as client:
+            registered += client.versions_of_id(schema_id)
     return {
         "versions": [
             {"subject": each["subject"], "version": each["version"]} for each in registered[:VERSIONS_MAX]

@@ -10,7 +10,8 @@ from typing import Annotated, Literal, TypedDict
 import msgspec
 
 from rpk.client import registry
-from rpk.client.schema_contexts import DEFAULT_CONTEXT, TopicContexts, split_subject
+from rpk.client.schema_contexts import DEFAULT_CONTEXT, TopicContexts
+from rpk.client.schema_definitions import split_subject
 from rpk.console.api.overview import probe_registry
 from rpk.console.call import Call, Int32, Json, Name, Params, Plan, Step, pluralize
 from rpk.console.records.fields import indented
@@ -103,7 +104,8 @@ def subjects(call: Call, params: SubjectsParams) -> Subjects:
     with registry.connect(call.run) as client:
         names = client.subjects()
     if params.topic is not None:
-        context = TopicContexts(call.run).of(params.topic)
+        # With a hidden context, an unqualified name is refused where it is used, if it is ambiguous.
+        context = TopicContexts(call.run).of(params.topic) or DEFAULT_CONTEXT
         names = [_relative_name(each, context) for each in names]
     return {"subjects": sorted(names)}
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 from uuid import UUID
 
 from engine.model.schema_tag import split_tag
-from rpk.client.record_schemas import TopicSchemas, schema_of
+from rpk.client.record_schemas import TopicSchemas
 from rpk.client.records.producer import OutgoingRecord
+from rpk.client.registry import RegistryClient, connect
+from rpk.client.schema_definitions import schema_of
 from rpk.config.address_sources import REGISTRY
 from rpk.console.writing.destination import Destination
 from rpk.out.errors import NotFound, OperationFailed, RpkError
@@ -75,9 +77,12 @@ class SubjectCheck:
             return f"The {side} does not match schema {tagged[0]}: deserializers will fail on it."
         return None
 
+    def _connect(self, topic: str, subject: str) -> RegistryClient:
+        return connect(self._run, self._schemas.contexts.to_read(topic, subject))
+
     def _subject_exists(self, topic: str, subject: str) -> bool:
         if subject not in self._exists:
-            with self._schemas.contexts.connect(topic) as client:
+            with self._connect(topic, subject) as client:
                 try:
                     self._exists[subject] = bool(client.version(subject, "latest"))
                 except NotFound:
@@ -86,7 +91,7 @@ class SubjectCheck:
 
     def _is_registered(self, topic: str, subject: str, schema: int | UUID) -> bool:
         if (subject, schema) not in self._registered:
-            with self._schemas.contexts.connect(topic) as client:
+            with self._connect(topic, subject) as client:
                 try:
                     definition = schema_of(client, schema)
                     body = {key: definition[key] for key in definition.keys() & _SCHEMA_FIELDS}
