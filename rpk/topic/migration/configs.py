@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from engine.model.topic_config import SCHEMA_CHECKS
+from engine.model.topic_config import SCHEMA_CHECKS, SCHEMA_CONTEXT, schema_context
 from engine.model.topic_properties import TOPIC_PROPERTIES
 from rpk.client.kafka.configs import SET, TOPIC, Change
 from rpk.out.errors import OperationFailed, results_or_raise
@@ -71,6 +71,8 @@ def differences(topic: str, source: Configs, destination: Configs, replicas: int
 
 def _canonical(name: str, text: str) -> object:
     """Return a value that is equal for all spellings that brokers use, such as 0.5 and 0.50."""
+    if name == SCHEMA_CONTEXT:
+        return schema_context({name: text})
     if name == "cleanup.policy":
         return frozenset(map(str.strip, text.split(",")))
     if text.lstrip("-").isdecimal():

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+from engine.model.topic_config import SCHEMA_CONTEXT
 from rpk.out.errors import OperationFailed, RpkError, TransientError
 from rpk.out.progress import Progress
 from rpk.out.wording import listed
@@ -86,8 +87,9 @@ class Cutover:
         importer = self._importer
         self._sample(dry_run=False)
         refuse(self._obstacles(dry_run=True))  # before the verification, which may take hours
+        # Early, so that a conflict costs the clients no pause, and schemas are compared in the final contexts.
+        self._compare_configs(dry_run=False)
         first_s = self._advance()
-        self._compare_configs(dry_run=False)  # so that a conflict does not cost the clients a pause
         while time.monotonic() - first_s > self._quiet_s:  # what arrived meanwhile would lengthen the pause
             took_s, first_s = time.monotonic() - first_s, self._advance()
             if time.monotonic() - first_s >= took_s:
@@ -171,6 +173,10 @@ class Cutover:
         configs.check_remaining(found)
         remaining = (each for each in found if not each.is_corrected)
         self._different_configs = list(configs.sentences(remaining, dry_run=dry_run))
+        importer.renew()
+        self._verifier.follow_contexts(
+            {each.topic: each.source for each in found if each.is_corrected and each.name == SCHEMA_CONTEXT}
+        )
 
     def _verify(self) -> None:
         with Progress(self._run.out, "verifying") as progress:

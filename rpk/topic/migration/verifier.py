@@ -10,6 +10,7 @@ from collections import defaultdict
 from itertools import chain
 from typing import TYPE_CHECKING
 
+from engine.model.topic_config import SCHEMA_CONTEXT
 from rpk.client.records.batch_consumer import BatchConsumer
 from rpk.client.records.ranges import read_batches
 from rpk.client.records.raw_records import RawRecord, payload_fields
@@ -21,7 +22,7 @@ from rpk.topic.migration.topics import extents
 from rpk.topic.produce_limits import topic_configs
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Mapping
 
     from rpk.client.kafka.model import TopicPartition
     from rpk.config.run import Run
@@ -73,6 +74,20 @@ class Verifier:
                     else:
                         raise
             self._verified[key] = end
+
+    def follow_contexts(self, planned: Mapping[str, str]) -> None:
+        """Read the topics' schema contexts again, and check the schemas of the verified records in them.
+
+        planned: the contexts that copies get from their sources, which a dry run does not set. Raises RpkError.
+        """
+        if (schemas := self._schemas) is None:
+            return
+        importer, names = self._importer, list(self._importer.topics.active)
+        schemas.source.refresh(importer.source, names)
+        schemas.destination.refresh(importer.destination, names)
+        for topic, context in planned.items():
+            schemas.destination.remember(topic, {SCHEMA_CONTEXT: context})
+        schemas.check_again()
 
     def _compare(self, key: TopicPartition, offsets: range, on_progress: Callable[[int], None]) -> None:
         source, destination = self._consumers
