@@ -205,7 +205,7 @@ class RaftCore(Replica):
         """Propose to delete the committed records below `offset`; return the position to commit. Raises a `RaftRefusal`."""
         return self._require_leader().propose_trim(offset)
 
-    def force_configuration(self, new: Configuration) -> None:
+    def force_configuration(self, new: Configuration, skipped_terms: int = 0) -> None:
         """Continue with the voters of `new` only: the other members are permanently lost. Raises `ChangeRefused`.
 
         Unsafe: entries that only the removed members had are lost, even committed ones. All remaining voters must take part in the
@@ -222,7 +222,7 @@ class RaftCore(Replica):
             )
         self.recovery.transition(Step.ONLY_SURVIVORS_VOTE)
         self.force_members(new)
-        self.become_follower(self.term, None)
+        self.become_follower(self.term + skipped_terms, None)
         self._drop_stale_role_state()
         self.campaign()
 

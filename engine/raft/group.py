@@ -51,6 +51,9 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger("engine.raft")
 
+FORCED_TERM_GAP = 100
+"""Terms that a forced survivor skips. The lost replicas may have led in them, and readers detect the loss only by a new epoch."""
+
 Buffer = bytes | bytearray | memoryview
 
 READ_RETRY_S = 0.5
@@ -233,7 +236,7 @@ class Group:
         if self.error is not None or self._closed or forced == self.core.configuration:
             return
         before = self.core.configuration
-        self.core.force_configuration(forced)
+        self.core.force_configuration(forced, FORCED_TERM_GAP)
         self.given_up |= set(before.members) - set(forced.voters)
         logger.warning(
             "%s: UNSAFE RECOVERY: removed replicas %s by request of an operator; %s continue at offset %d, later records on the removed replicas are lost",
