@@ -1,6 +1,10 @@
 """The leader epoch cache of one log (KIP-101, KIP-320)."""
 
 from bisect import bisect_left, bisect_right
+from collections.abc import Sequence
+
+Epochs = Sequence[tuple[int, int]]
+"""(leader epoch, first offset) pairs, ascending in both."""
 
 
 class EpochCache:
@@ -64,3 +68,24 @@ class EpochCache:
             del self._starts[:drop]
             del self._epochs[:drop]
             self._starts[0] = max(self._starts[0], start_offset)
+
+
+def common_end(other: Epochs, end: int, local: Epochs, local_start: int, local_end: int) -> int:
+    """Return the offset up to which another history of a log agrees with the local one by leader epoch, at most `end`.
+
+    Committed records diverge only after an operator forced a partition to continue without its most up-to-date replicas.
+    """
+    if end <= local_start:
+        return end
+    upto = min(end, local_end)
+    epoch_starts = {first for _, first in (*other, *local) if local_start < first < upto}
+    for offset in sorted({local_start, *epoch_starts}):
+        local_epoch, other_epoch = _epoch_at(local, offset), _epoch_at(other, offset)
+        if local_epoch is not None and other_epoch is not None and local_epoch != other_epoch:
+            return offset
+    return upto
+
+
+def _epoch_at(epochs: Epochs, offset: int) -> int | None:
+    at = bisect_right(epochs, offset, key=lambda pair: pair[1]) - 1
+    return epochs[at][0] if at >= 0 else None

@@ -200,6 +200,7 @@ class TransformManager:
     def _on_leadership(self, partition: Partition) -> None:
         if partition.topic_partition.topic == TRANSFORM_OFFSETS and partition.leads:
             self._schedule_cleanup()  # the previous leader may not have finished the cleanup
+        self._holds.on_leadership(partition)
         if self._controller.transforms:
             self.schedule_reconcile()
 

@@ -2,15 +2,19 @@
 
     key      JSON [transform id, input partition, output index]
     value    the next input offset in decimal, or a tombstone
+    header   `epochs`: the input's last leader epochs below that offset, as EPOCH:FIRST_OFFSET,… (optional)
 
 A broker catches up on the topic when it takes over a partition. If the previous leader commits later than
 that, some records are transformed again. An offset is committed only after its output is written, so the
-highest offset seen is always valid.
+highest offset seen is valid, unless the input has lost its end since. The epochs reveal that even after new
+records have reused the offsets.
 """
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
+import logging
+import re
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 from uuid import UUID
@@ -21,15 +25,22 @@ from engine.base.tasks import TaskSet
 from engine.client.client import Client
 from engine.client.errors import ReadRefused, UnknownPartition
 from engine.client.reader import TIMEOUT_MS
+from engine.controller.tables.transforms import Transform
 from engine.model.topic_name import TRANSFORM_OFFSETS
 from engine.partition.partition import Partition
+from engine.storage.epochs import Epochs, common_end
 from engine.transforms.conditions import COMMIT_FAILED
 from engine.wire.error_codes import ErrorCode
-from engine.wire.records import NewRecord
+from engine.wire.records import NewRecord, RecordHeaders
+
+logger = logging.getLogger(__name__)
 
 PARTITION = 0
-RECORDS_MAX = 5_000
+RECORDS_MAX = 2_000
 """Maximum number of records per append."""
+EPOCHS_HEADER = "epochs"
+EPOCHS_MAX = 8
+"""Maximum number of leader epochs stored with an offset."""
 STOP_TIMEOUT_S = 2.0
 """Timeout for the final commit at shutdown."""
 
@@ -46,6 +57,7 @@ class OffsetKey(NamedTuple):
 
 class _Progress(NamedTuple):
     offset: int
+    epochs: Epochs
     source: Partition | None
 
     async def make_durable(self) -> None:
@@ -66,6 +78,8 @@ class CommittedOffsets:
         self._ensure = ensure
         self._interval_s = interval_s
         self._offsets: dict[OffsetKey, int] = {}
+        self._epochs: dict[OffsetKey, Epochs] = {}
+        """The input's leader epochs below each of `_offsets`, if known."""
         self._stored: dict[OffsetKey, int] = {}
         """The offsets that were read from the topic, from which any other broker would resume."""
         self._read_offset = 0
@@ -102,21 +116,33 @@ class CommittedOffsets:
                     self._read_offset = 0  # the topic was truncated at either end
                     continue
                 for record in fetched.records:
-                    self._replay(record.key, record.value)
+                    self._replay(record.key, record.value, record.headers)
                 if fetched.next_offset <= self._read_offset or fetched.next_offset >= fetched.high_watermark:
                     self._read_offset = max(self._read_offset, fetched.next_offset)
                     return
                 self._read_offset = fetched.next_offset
 
-    def _replay(self, key: bytes | None, value: bytes | None) -> None:
+    def _replay(self, key: bytes | None, value: bytes | None, headers: RecordHeaders) -> None:
         offset_key = _parse_key(key)
         if offset_key is None:
             return
-        for offsets in (self._offsets, self._stored):
-            if value is None:
-                offsets.pop(offset_key, None)
-            elif value.isdigit():
-                offsets[offset_key] = max(offsets.get(offset_key, 0), int(value))
+        if value is None:
+            self._drop(offset_key)
+        elif value.isdigit():
+            self._stored[offset_key] = max(self._stored.get(offset_key, 0), int(value))
+            self._advance(offset_key, int(value), _parse_epochs(headers))
+
+    def _advance(self, offset_key: OffsetKey, offset: int, epochs: Epochs) -> bool:
+        """Cache an offset if it is higher, or is the same and gains epochs. Return whether it was cached."""
+        before = self._offsets.get(offset_key, -1), bool(self._epochs.get(offset_key))
+        if (offset, bool(epochs)) <= before:
+            return False
+        self._offsets[offset_key], self._epochs[offset_key] = offset, epochs
+        return True
+
+    def _drop(self, offset_key: OffsetKey) -> None:
+        for cache in (self._offsets, self._epochs, self._stored):
+            cache.pop(offset_key, None)
 
     def get(self, offset_key: OffsetKey) -> int | None:
         """Return the next input offset as of the last `load`, or None if none is committed."""
@@ -135,10 +161,41 @@ class CommittedOffsets:
 
         `source` is the input partition, if this shard leads it.
         """
-        if offset > self._offsets.get(offset_key, -1):
-            self._offsets[offset_key] = offset
-            self._pending[offset_key] = _Progress(offset, source)
+        known = source.log.epochs.entries() if source is not None and source.leads else []
+        epochs = [each for each in known if each[1] < offset][-EPOCHS_MAX:]
+        if self._advance(offset_key, offset, epochs):
+            self._pending[offset_key] = _Progress(offset, epochs, source)
             self._wake.set()
+
+    async def rewind_after_loss(self, transform: Transform, source: Partition) -> None:
+        """Move the loaded offsets back to where the input lost its end, if it has. Raises `OperatingError`.
+
+        New records reuse the lost offsets, and would count as transformed. `source` is led by this shard.
+        """
+        index, log = source.topic_partition.partition, source.log
+        keys = [OffsetKey(transform.transform_id, index, n) for n in range(len(transform.output_topics))]
+
+        def lost_from() -> dict[OffsetKey, int]:
+            """Return the first lost offset for each key that is beyond it."""
+            offsets = {key: self._offsets[key] for key in keys if source.leads and key in self._offsets}
+            local = log.epochs.entries(), log.start_offset, log.end_offset
+            ends = {key: common_end(self._epochs.get(key, ()), at, *local) for key, at in offsets.items()}
+            return {key: end for key, end in ends.items() if end < offsets[key]}
+
+        if lost_from():
+            async with self._writing:  # or a commit of a lost offset could follow
+                if ends := lost_from():
+                    logger.warning(
+                        "transform %s returns to offset %d of %s, which has lost the later records",
+                        transform.name,
+                        min(ends.values()),
+                        source.topic_partition,
+                    )
+                    await self.reset(ends)
+                    await self.load()  # a later replay of the tombstones would drop new progress
+        for key in keys:
+            if key in self._offsets:
+                self.note(key, self._offsets[key], source)  # adds the epochs to an offset that has none
 
     async def commit(self) -> None:
         """Write the pending offsets. Raises `OperatingError`; they then remain pending."""
@@ -147,23 +204,25 @@ class CommittedOffsets:
                 batch = dict(list(self._pending.items())[:RECORDS_MAX])
                 for progress in batch.values():
                     await progress.make_durable()
-                await self._write({offset_key: b"%d" % each.offset for offset_key, each in batch.items()})
+                await self._write([_record(key, each.offset, each.epochs) for key, each in batch.items()])
                 for offset_key, progress in batch.items():
                     if self._pending.get(offset_key) is progress:
                         del self._pending[offset_key]
 
     async def reset(self, offsets: Mapping[OffsetKey, int]) -> None:
-        """Overwrite offsets of stopped transforms, even with lower values. Raises `OperatingError`."""
+        """Overwrite offsets, even with lower values, and clear their epochs. Raises `OperatingError`."""
         # The highest offset wins on replay, so write a tombstone first, in the same batch.
         records = [
-            NewRecord(_key(offset_key), value)
-            for offset_key, at in offsets.items()
-            for value in (None, b"%d" % at)
+            record
+            for key, at in offsets.items()
+            for record in (NewRecord(_key(key), None), _record(key, at, ()))
         ]
         for first in range(0, len(records), RECORDS_MAX):
-            await self._ensure(TRANSFORM_OFFSETS)
-            await self._client.append(TRANSFORM_OFFSETS, PARTITION, records[first : first + RECORDS_MAX])
-        self._offsets.update(offsets)
+            await self._write(records[first : first + RECORDS_MAX])
+        for offset_key, offset in offsets.items():
+            self._drop(offset_key)
+            self._pending.pop(offset_key, None)
+            self._advance(offset_key, offset, ())
 
     async def forget(self, known: Collection[UUID]) -> int:
         """Delete the loaded offsets of transforms not in `known` and return their count. Raises `OperatingError`."""
@@ -171,16 +230,14 @@ class CommittedOffsets:
             stale = [offset_key for offset_key in self._offsets if offset_key.transform_id not in known]
             for at in range(0, len(stale), RECORDS_MAX):
                 chunk = stale[at : at + RECORDS_MAX]
-                await self._write(dict.fromkeys(chunk))
+                await self._write([NewRecord(_key(offset_key), None) for offset_key in chunk])
                 for offset_key in chunk:
-                    self._offsets.pop(offset_key, None)
-                    self._stored.pop(offset_key, None)
+                    self._drop(offset_key)
                     self._pending.pop(offset_key, None)
         return len(stale)
 
-    async def _write(self, values: Mapping[OffsetKey, bytes | None]) -> None:
+    async def _write(self, records: Sequence[NewRecord]) -> None:
         await self._ensure(TRANSFORM_OFFSETS)
-        records = [NewRecord(_key(offset_key), value) for offset_key, value in values.items()]
         await self._client.append(TRANSFORM_OFFSETS, PARTITION, records)
 
     async def _commit_each_interval(self) -> None:
@@ -195,6 +252,16 @@ class CommittedOffsets:
                 self._wake.set()
             else:
                 COMMIT_FAILED.clear()
+
+
+def _record(offset_key: OffsetKey, offset: int, epochs: Epochs) -> NewRecord:
+    headers = [(EPOCHS_HEADER, b",".join(b"%d:%d" % each for each in epochs))] if epochs else []
+    return NewRecord(_key(offset_key), b"%d" % offset, headers)
+
+
+def _parse_epochs(headers: RecordHeaders) -> Epochs:
+    pairs = re.findall(rb"(\d+):(\d+)", dict(headers).get(EPOCHS_HEADER) or b"")
+    return [(int(epoch), int(first)) for epoch, first in pairs]
 
 
 def _key(offset_key: OffsetKey) -> bytes:

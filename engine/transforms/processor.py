@@ -348,6 +348,7 @@ class Processor:
         """Load each output's committed offset and return the first offset to read."""
         offsets = self._context.offsets
         await offsets.load()
+        await offsets.rewind_after_loss(self._transform, self.partition)
         committed = [offsets.get(self._offset_key(output)) for output in range(len(self._written_upto))]
         known = [offset for offset in committed if offset is not None]
         if len(known) < len(committed):

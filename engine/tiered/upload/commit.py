@@ -5,12 +5,12 @@ from functools import partial
 
 from engine.objectstore.errors import ManifestError, ObjectMissing, StoreError
 from engine.objectstore.names import ManifestName
+from engine.storage.epochs import common_end
 from engine.tiered.conditions import ARCHIVE_AHEAD
 from engine.tiered.find_topic import newest_manifest, newest_name
 from engine.tiered.manifest import PartitionManifest
 from engine.tiered.upload.divergence import without_diverged
 from engine.tiered.upload.ownership import begin_as_owner, check_owner
-from engine.tiered.upload.plan import common_end
 from engine.tiered.upload.state import GRACE_S, Job, LeaderPartition, ManifestChange, RecordedManifest
 
 MISSING_MANIFEST_HINT = "uploads of this partition are paused until the manifest is restored; if it is permanently lost, run rpk cluster storage reset-archive --dry-run"

@@ -7,10 +7,6 @@ from typing import NamedTuple
 from engine.objectstore.names import ManifestName, SegmentName, SpilloverName
 from engine.tiered.manifest import PartitionManifest, Segment
 
-Epochs = Sequence[tuple[int, int]]
-"""(leader epoch, first offset) pairs, ascending in both."""
-
-
 MERGED_MIN = 32
 """The number of consecutive small segments at which they are merged even if the result is still small."""
 
@@ -198,24 +194,3 @@ def widest_cover(
             chosen.append(segments[count - 1])
             count = bisect_right(ends, chosen[-1].base_offset)
     return chosen[::-1]
-
-
-def common_end(archived: Epochs, end: int, local: Epochs, local_start: int, local_end: int) -> int:
-    """Return the offset up to which the bucket and the log agree by leader epoch, at most `end`.
-
-    They diverge only after an operator forced a partition to continue without its most up-to-date replicas.
-    """
-    if end <= local_start:
-        return end
-    upto = min(end, local_end)
-    epoch_starts = {first for _, first in (*archived, *local) if local_start < first < upto}
-    for offset in sorted({local_start, *epoch_starts}):
-        local_epoch, remote_epoch = _epoch_at(local, offset), _epoch_at(archived, offset)
-        if local_epoch is not None and remote_epoch is not None and local_epoch != remote_epoch:
-            return offset
-    return upto
-
-
-def _epoch_at(epochs: Epochs, offset: int) -> int | None:
-    at = bisect_right(epochs, offset, key=lambda pair: pair[1]) - 1
-    return epochs[at][0] if at >= 0 else None

@@ -4,8 +4,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from engine.objectstore.names import SegmentName
+from engine.storage.epochs import common_end
 from engine.tiered.manifest import Segment
-from engine.tiered.upload.plan import LocalSegment, common_end, next_merge, next_upload, start_after_retention
+from engine.tiered.upload.plan import LocalSegment, next_merge, next_upload, start_after_retention
 from tests.support.properties import examples
 
 

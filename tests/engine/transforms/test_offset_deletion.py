@@ -7,6 +7,7 @@ from uuid import UUID
 
 import pytest
 
+from engine.storage.epochs import EpochCache
 from engine.storage.errors import StorageSuspended
 from engine.transforms.offsets import CommittedOffsets, OffsetKey
 
@@ -30,7 +31,9 @@ async def test_no_commit_follows_the_tombstone(commits_first):
 async def test_an_offset_is_committed_only_once_its_input_is_durable():
     append, sync = AsyncMock(), AsyncMock(side_effect=[StorageSuspended("EIO"), None])
     offsets = CommittedOffsets(SimpleNamespace(append=append), AsyncMock(), lambda: 1)
-    source = SimpleNamespace(leads=True, failed=False, log=SimpleNamespace(make_durable=sync))
+    source = SimpleNamespace(
+        leads=True, failed=False, log=SimpleNamespace(make_durable=sync, epochs=EpochCache())
+    )
     offsets.note(OffsetKey(UUID(int=1), 0, 0), 5, source)
     with pytest.raises(StorageSuspended):
         await offsets.commit()
@@ -43,7 +46,9 @@ async def test_an_offset_is_committed_only_once_its_input_is_durable():
 async def test_a_deleted_input_does_not_block_commits():
     append, sync = AsyncMock(), AsyncMock(side_effect=StorageSuspended("deleted"))
     offsets = CommittedOffsets(SimpleNamespace(append=append), AsyncMock(), lambda: 1)
-    source = SimpleNamespace(leads=True, failed=True, log=SimpleNamespace(make_durable=sync))
+    source = SimpleNamespace(
+        leads=True, failed=True, log=SimpleNamespace(make_durable=sync, epochs=EpochCache())
+    )
     offsets.note(OffsetKey(UUID(int=1), 0, 0), 5, source)
     await offsets.commit()
     append.assert_called_once()

@@ -130,7 +130,7 @@ class FakePipeline:
         async def work(_key, task):
             return task(None)
 
-        async def nothing():
+        async def nothing(*_):
             pass
 
         def note_done(_place, offset, _source):
@@ -138,7 +138,9 @@ class FakePipeline:
 
         context = SimpleNamespace(
             client=self,
-            offsets=SimpleNamespace(load=nothing, get=lambda _: self.done, note=note_done),
+            offsets=SimpleNamespace(
+                load=nothing, rewind_after_loss=nothing, get=lambda _: self.done, note=note_done
+            ),
             logs=SimpleNamespace(note=lambda *line: self.notes.append(line), log_lines_of=log_lines_of),
             worker=SimpleNamespace(run=work),
             read_budget=Budget(lambda: 1 << 20),

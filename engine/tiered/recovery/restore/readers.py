@@ -142,7 +142,10 @@ async def restore_transforms(
 def _corrected_offsets(
     transform: Transform, topic: TopicMetadata, offsets: CommittedOffsets
 ) -> dict[OffsetKey, int]:
-    """Return replacements for offsets beyond the restored log, and for relative starts that new records would shift."""
+    """Return the offsets limited to the restored log, and replacements for relative starts that new records would shift.
+
+    Unchanged offsets are included, because the leader epochs stored with them do not apply to the new logs.
+    """
     corrected: dict[OffsetKey, int] = {}
     for partition in topic.partitions:
         start, end = restored_range(topic, partition)
@@ -151,7 +154,7 @@ def _corrected_offsets(
         known = {key: offset for key in keys if (offset := offsets.get(key)) is not None}
         position, value = transform.start_of(partition.index)
         if known:
-            corrected |= {key: end for key, offset in known.items() if offset > end}
+            corrected |= {key: min(offset, end) for key, offset in known.items()}
         elif position == FROM_START:
             corrected |= dict.fromkeys(keys, min(start + value, end))
         elif position == FROM_END:
