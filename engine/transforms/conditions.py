@@ -20,7 +20,7 @@ RECORDS_FAILING = _kind(
 INPUT_DELETED = _kind(
     name="transform_input_deleted",
     summary="a transform has stopped, because records of {subject} were deleted before it processed them",
-    fix="rpk transform resume NAME --force continues without them",
+    fix="rpk transform resume NAME continues without them",
     resource="topic",
     after_s=10.0,  # the previous leader may still commit offsets beyond them
 )

@@ -12,7 +12,6 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from engine.base.clock import Clock
-from engine.base.dry_run import is_dry_run
 from engine.base.errors import OperatingError
 from engine.client.client import Client
 from engine.client.next_record import CommittedRange
@@ -38,7 +37,7 @@ from engine.transforms.processor import CODECS, Processor, ProcessorContext
 from engine.transforms.runner import Runner
 from engine.transforms.settings import TransformSettings
 from engine.transforms.shared_runner import Running, SharedRunner
-from engine.transforms.status import Counters, State
+from engine.transforms.status import Counters, DeletedInput, State
 from engine.transforms.worker_process import RegistryCall, no_registry
 from engine.wire.batch_header import HEADER_BYTES
 
@@ -355,22 +354,21 @@ class TransformManager:
                 self._advance(transform, index, max(range_.end_offset - records_back, range_.start_offset))
         await self.offsets.commit()
 
-    async def skip_deleted_input(self, transform: Transform) -> list[str]:
-        """Describe the input that was deleted unread and, except in a dry run, commit offsets after it. Raises `OperatingError`."""
+    async def deleted_input(self, transform: Transform, *, skip: bool) -> DeletedInput:
+        """Find the input that was deleted unread. With `skip`, commit offsets after it. Raises `OperatingError`."""
         await self.offsets.load()
-        notes = []
+        found = DeletedInput([], [])
         async for index, range_ in self._input_ranges(transform):
             partition = f"{transform.input_topic}/{index}"
             known = [offset for offset in self._committed(transform, index) if offset is not None]
             if isinstance(range_, OperatingError):
-                notes.append(f"{partition} was not checked for deleted records: {range_}")
+                found.unchecked.append(f"{partition} was not checked for deleted records: {range_}")
             elif known and min(known) < range_.start_offset:
-                if not is_dry_run():
+                if skip:
                     self._advance(transform, index, range_.start_offset)
-                gap = f"offsets {min(known)} to {range_.start_offset - 1}"
-                notes.append(f"the transform skips {gap} of {partition}, which were deleted")
+                found.gaps.append(f"offsets {min(known)} to {range_.start_offset - 1} of {partition}")
         await self.offsets.commit()
-        return notes
+        return found
 
     def _advance(self, transform: Transform, index: int, offset: int) -> None:
         source = self._partitions.get(transform.input_topic, index)

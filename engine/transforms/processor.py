@@ -384,7 +384,7 @@ class Processor:
     async def _wait_at_deleted_input(self) -> None:
         """Stay stopped while unprocessed records are deleted, until later offsets are committed on a user's request."""
         topic, name = self.partition.topic_partition.topic, self._transform.name
-        fix = f"rpk transform resume {shlex.quote(name)} --force continues without them"
+        fix = f"rpk transform resume {shlex.quote(name)} continues without them"
         has_stopped = False
         while (offset := min(self._written_upto)) < (first := self.partition.log_start_offset):
             text = f"offsets {offset} to {first - 1} were deleted before they were transformed"

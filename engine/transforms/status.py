@@ -1,6 +1,7 @@
 """The processor states and per-transform counters reported in statuses and metrics."""
 
 from enum import StrEnum
+from typing import NamedTuple
 
 
 class State(StrEnum):
@@ -12,6 +13,13 @@ class State(StrEnum):
     ERRORED = "errored"
     UNKNOWN = "unknown"
     """The processor is starting, the partition has no leader, or the leader does not respond."""
+
+
+class DeletedInput(NamedTuple):
+    """Descriptions of the offsets that were deleted unread, and of the partitions that could not be checked."""
+
+    gaps: list[str]
+    unchecked: list[str]
 
 
 class Counters:

@@ -12,6 +12,7 @@ from engine.admin.errors import ApiError
 from engine.admin.query import flag
 from engine.admin.routing import Routes
 from engine.admin.services.transforms import NewTransform, TransformService, Variable, as_pairs
+from engine.base.dry_run import is_dry_run
 from engine.base.nesting import check_depth
 from engine.config.cluster_config import SECRET_SHOWN
 from engine.controller.decisions.commands import ChangeTransform
@@ -109,7 +110,7 @@ async def deploy(request: Request, transforms: TransformService) -> object:
 
 @routes.add("PUT", "/v1/transform/{name:path}/meta", dry_run=True)
 async def update(request: Request, transforms: TransformService) -> object:
-    """Pause or resume a transform, or change its environment or compression. `skip_deleted_input: true` continues after input that was deleted unread."""
+    """Pause or resume a transform, or change its environment or compression. `skip_deleted_input: true` continues after input that was deleted unread, which the dry run of a resume lists."""
     body, name = await read_as(request, Metadata), request.path_params["name"]
     await transforms.apply(
         ChangeTransform(
@@ -119,8 +120,10 @@ async def update(request: Request, transforms: TransformService) -> object:
             compression=body.compression,
         )
     )
-    warnings = await transforms.skip_deleted_input(name) if body.skip_deleted_input else ()
-    return {"warnings": warnings} if warnings else None
+    if not (body.skip_deleted_input or (is_dry_run() and body.is_paused is False)):
+        return None
+    gaps, unchecked = await transforms.deleted_input(name, skip=body.skip_deleted_input)
+    return {"deleted_input": gaps, "warnings": unchecked} if gaps or unchecked else None
 
 
 @routes.add("DELETE", "/v1/transform/{name:path}", dry_run=True)

@@ -22,7 +22,7 @@ from engine.rpc.errors import RpcError
 from engine.rpc.messages import TransformStatus
 from engine.rpc.methods import Method
 from engine.transforms.code import TransformError, language_of
-from engine.transforms.status import State
+from engine.transforms.status import DeletedInput, State
 
 if TYPE_CHECKING:
     from engine.base.clock import Clock
@@ -265,14 +265,14 @@ class TransformService:
         if before is not None and not is_dry_run():
             await self._remove_code(before.code)
 
-    async def skip_deleted_input(self, name: str) -> Sequence[str]:
-        """Make a transform continue after the input that was deleted unread, and return a warning for each gap."""
+    async def deleted_input(self, name: str, *, skip: bool) -> DeletedInput:
+        """Return the input that was deleted unread. With `skip`, make the transform continue after it."""
         await self._controller.catch_up(timeout_ms=TIMEOUT_MS)
         transform = self._controller.transforms.get(name)
         if transform is None or transform.on_write:
-            return ()
+            return DeletedInput([], [])
         try:
-            return await self._manager.skip_deleted_input(transform)
+            return await self._manager.deleted_input(transform, skip=skip and not is_dry_run())
         except OperatingError as error:
             raise _unreadable(error) from error
 

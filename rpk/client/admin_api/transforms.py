@@ -36,11 +36,11 @@ class Transforms(Area):
     def set_paused(self, name: str, *, paused: bool) -> None:
         self._client.put(path("transform", name, "meta"), {"is_paused": paused})
 
-    def resume_after_deleted_input(self, name: str) -> list[str]:
-        """Resume a transform without the input that was deleted unread, and return a warning for each gap."""
-        body = {"is_paused": False, "skip_deleted_input": True}
-        response = self._client.put(path("transform", name, "meta"), body)
-        return [str(warning) for warning in (response or {}).get("warnings", ())]
+    def resume(self, name: str, *, skip_deleted_input: bool = False) -> tuple[list[str], list[str]]:
+        """Return the deleted input and any warnings. Only a dry run and a request to skip that input look for it."""
+        body = {"is_paused": False} | ({"skip_deleted_input": True} if skip_deleted_input else {})
+        response = self._client.put(path("transform", name, "meta"), body) or {}
+        return response.get("deleted_input", []), response.get("warnings", [])
 
     def delete(self, name: str) -> None:
         self._client.delete(path("transform", name))

@@ -17,18 +17,23 @@ def admin_with(*transforms):
     return FakeAdmin(lambda *_: listed)
 
 
-@pytest.mark.parametrize("force", [False, True])
-def test_only_a_forced_resume_skips_deleted_input(invoke, monkeypatch, force):
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_resume_skips_deleted_input_only_after_a_confirmation(invoke, monkeypatch, is_confirmed):
+    changes = []
+
     def respond(_path, body, _address):
         if not body:
-            return [{"name": "mask", "status": []}]
-        assert body == {"is_paused": False} | ({"skip_deleted_input": True} if force else {})
-        return {"warnings": ["skips 0 to 4"]} if force else None
+            return [{"name": "mask", "input_topic": "in", "status": [ERRORED]}]
+        changes.append(body)
+        return gaps
 
+    gaps = {"deleted_input": ["offsets 0 to 4 of in/0"]}
     monkeypatch.setattr("rpk.wasm.resume.connect", lambda _: FakeAdmin(respond))
-    result = invoke("transform", "resume", "mask", *["--force"] * force)
-    assert result.status == 0
-    assert ("warning: skips 0 to 4" in result.stderr) == force
+    monkeypatch.setattr("rpk.wasm.resume.connect_to", lambda *_, dry_run: FakeAdmin(lambda *_: gaps))
+    result = invoke("transform", "resume", "mask", *["--yes"] * is_confirmed)
+    assert result.status == (0 if is_confirmed else 2)
+    assert changes == [{"is_paused": False, "skip_deleted_input": True}] * is_confirmed
+    assert "offsets 0 to 4 of in/0" in result.stderr
 
 
 def test_list_prints_hints_for_failed_and_paused_transforms(invoke, monkeypatch):

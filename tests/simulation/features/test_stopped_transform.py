@@ -73,6 +73,7 @@ def test_a_transform_stops_at_deleted_input_until_a_request_skips_it():
         await set_transform_paused(run, paused=False)
         await set_transform_paused(run, paused=False)
         preview = await skip_deleted_input(run, "/v1/dry_run")
+        assert preview == await cluster.http("PUT", "/v1/dry_run/transform/copy/meta", {"is_paused": False})
         await run._attach()  # a second deploy
         model.attached_at = 0
         await kill_all(run)
@@ -82,11 +83,10 @@ def test_a_transform_stops_at_deleted_input_until_a_request_skips_it():
         gap = f"offsets 0 to {model.trimmed_below - 1}"
         assert status["status"] == "errored"
         assert gap in status["error"]
-        assert "rpk transform resume copy --force" in conditions()["transform_input_deleted"].fix
+        assert "rpk transform resume copy" in conditions()["transform_input_deleted"].fix
 
         response = await skip_deleted_input(run)
-        assert preview["warnings"] == response["warnings"]
-        assert [gap in warning for warning in response["warnings"]] == [True]
+        assert preview == response == {"deleted_input": [f"{gap} of {TOPIC}/0"], "warnings": []}
         await run.check(["transform"])
         await until(lambda: "transform_input_deleted" not in conditions(), "the condition does not end")
 
