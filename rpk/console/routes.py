@@ -175,8 +175,13 @@ class Api:
     async def _apply(self, request: Request) -> Response:
         session, cluster, call, raw = await self._open(request)
         self._require_writable()
-        plan = self._plans.take(_decode(raw, _Confirmed).plan, session, _identity(cluster))
-        return _json(await self._requests.run(lambda: plan.apply(call)))
+        result = await self._plans.apply(
+            _decode(raw, _Confirmed).plan,
+            session,
+            _identity(cluster),
+            lambda plan: self._requests.run(lambda: plan.apply(call)),
+        )
+        return _json(result)
 
     def _require_writable(self) -> None:
         if self._read_only:
@@ -245,7 +250,7 @@ async def _body(request: Request, bytes_max: int) -> bytes:
                 if len(body) > bytes_max:
                     raise UsageError(f"the request exceeds {bytes_max >> 10:,} KiB", name="TOO_LARGE")
     except (TimeoutError, ClientDisconnect):
-        raise TransientError("the request did not arrive completely") from None
+        raise TransientError("the request did not arrive completely", name="INCOMPLETE_REQUEST") from None
     return bytes(body)
 
 

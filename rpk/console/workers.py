@@ -54,13 +54,12 @@ class Workers:
         self._per_user_max = per_user_max or admitted_max
         self._admitted: Counter[str | None] = Counter()
 
-    async def run(self, work: Callable[[], T]) -> T:
-        """Return the result of `work`. Raises TransientError if the pool is full."""
+    def run(self, work: Callable[[], T]) -> asyncio.Future[T]:
+        """Start `work` and return its future. Raises TransientError, without starting it, if the pool is full."""
         self._admit(None)
-        try:
-            return await self._on_thread(work)
-        finally:
-            self._release(None)
+        future = self._on_thread(work)
+        future.add_done_callback(lambda _: self._release(None))
+        return future
 
     async def stream(
         self, events: Events, stop_check: StopCheck, user: str | None, receive: Receive, send: Send
@@ -112,8 +111,8 @@ class Workers:
     def _release(self, user: str | None) -> None:
         self._admitted -= Counter([user])  # also removes the users without work
 
-    async def _on_thread(self, work: Callable[[], T]) -> T:
-        return await asyncio.get_running_loop().run_in_executor(self._pool, work)
+    def _on_thread(self, work: Callable[[], T]) -> asyncio.Future[T]:
+        return asyncio.get_running_loop().run_in_executor(self._pool, work)
 
 
 class EventStream(Response):

@@ -1,5 +1,6 @@
 """Console access control: listeners, logins, sessions and credentials."""
 
+import asyncio
 import socket
 from pathlib import Path
 
@@ -112,16 +113,48 @@ def test_failed_logins_are_limited_for_a_while(monkeypatch):
     gate.count_attempt("192.0.2.1", "alice")
 
 
-def test_plan_is_single_use_and_bound_to_its_session_and_cluster():
-    pending, session, plan = plans.Plans(), Session(), Plan(summary="", command="", apply=lambda _: {})
-    crowded_out = pending.add(plan, session, "a", plans.BYTES_MAX)
-    plan_id = pending.add(plan, session, "a", 1)
-    for wrong in ((plan_id, Session(), "a"), (plan_id, session, "b"), (crowded_out, session, "a")):
-        with pytest.raises(OperationFailed):
-            pending.take(*wrong)
-    assert pending.take(plan_id, session, "a") is plan
-    with pytest.raises(OperationFailed):
-        pending.take(plan_id, session, "a")
+def test_a_plan_runs_once_and_only_for_its_session_and_cluster(monkeypatch):
+    async def scenario():
+        def start(_plan):
+            running.append(asyncio.Future())
+            return running[-1]
+
+        def refuse(_plan):
+            raise TransientError("busy")
+
+        running, kept, session = [], plans.Plans(), Session()
+        plan = Plan(summary="", command="", apply=lambda _: {})
+        crowded_out = kept.add(plan, session, "a", plans.BYTES_MAX)
+        plan_id, failing = (kept.add(plan, session, "a", 1) for _ in range(2))
+
+        async def assert_private():
+            for wrong in ((plan_id, Session(), "a"), (plan_id, session, "b"), (crowded_out, session, "a")):
+                with pytest.raises(OperationFailed, match="expired"):
+                    await kept.apply(*wrong, start)
+
+        await assert_private()
+        with pytest.raises(TransientError):
+            await kept.apply(plan_id, session, "a", refuse)
+        first, retry = (asyncio.create_task(kept.apply(plan_id, session, "a", start)) for _ in range(2))
+        await asyncio.sleep(0)
+        first.cancel()
+        await asyncio.sleep(0)
+        running[0].set_result({"message": "done"})
+        assert await retry == await kept.apply(plan_id, session, "a", start) == {"message": "done"}
+        await assert_private()
+
+        monkeypatch.setattr(plans, "RESULTS_MAX", 1)
+        first = asyncio.create_task(kept.apply(failing, session, "a", start))
+        await asyncio.sleep(0)
+        running[1].set_exception(OperationFailed("partly done"))
+        for attempt in (first, kept.apply(failing, session, "a", start)):
+            with pytest.raises(OperationFailed, match="partly done"):
+                await attempt
+        with pytest.raises(OperationFailed, match="expired"):
+            await kept.apply(plan_id, session, "a", start)
+        assert len(running) == 2
+
+    asyncio.run(scenario())
 
 
 def test_clusters_follow_the_profiles_and_overrides_do_not_borrow_a_name(home, invoke):

@@ -33,6 +33,10 @@ export function Change(props) {
 
 const refresh = () => revision.set(revision.get() + 1);
 
+/** The errors after which the change may or may not have been made. Only a retry of the same plan is safe. */
+const NO_RESULT = ["CONSOLE_UNREACHABLE", "INCOMPLETE_REQUEST"];
+const OUTCOME_UNKNOWN = "It is unknown whether the change was made";
+
 /**
  * The state of a change and its transitions.
  * @param {ChangeProps & { onClose: () => void }} props
@@ -49,13 +53,17 @@ function useChange({ operation, params, onDone, onClose, children }) {
       setState({ step: "editing", error: asProblem(failure) });
     }
   }
-  /** @param {Problem} error */
-  function applyFailed(error) {
-    setState({ step: "editing", error });
+  /**
+   * @param {Plan} plan
+   * @param {Problem} error
+   */
+  function applyFailed(plan, error) {
+    const isUnknown = NO_RESULT.includes(error.name);
+    setState(isUnknown ? { step: "unknown", plan, error } : { step: "editing", error });
     // The change may be partly applied, but an earlier refresh could remove this dialog and its error.
     if (!closed.signal.aborted) return closed.signal.addEventListener("abort", refresh);
     refresh();
-    notice.set({ text: `Failed: ${error.message}` });
+    notice.set({ text: `${isUnknown ? OUTCOME_UNKNOWN : "Failed"}: ${error.message}` });
   }
   /** @param {Plan} plan */
   async function apply(plan) {
@@ -68,7 +76,7 @@ function useChange({ operation, params, onDone, onClose, children }) {
       onClose();
       onDone?.();
     } catch (failure) {
-      applyFailed(asProblem(failure));
+      applyFailed(plan, asProblem(failure));
     }
   }
   useEffect(() => {
@@ -89,7 +97,7 @@ function ChangeDialog(props) {
     // A dialog that the browser has already closed can no longer show the question.
     const isDraft = form.current?.closest("dialog")?.open && hasEditedText(form.current);
     if (state.step === "discarding" && isDraft) edit();
-    else if (isDraft && state.step !== "applying") setState({ step: "discarding" });
+    else if (isDraft && state.step !== "applying" && state.step !== "unknown") setState({ step: "discarding" });
     else onClose();
   }
   useLayoutEffect(() => {
@@ -126,7 +134,7 @@ function ChangeDialog(props) {
   const preview =
     "plan" in state &&
     html`<${Review} plan=${state.plan} isBusy=${state.step === "applying"} isDanger=${kind.includes("danger")}
-      back=${back} onApply=${() => apply(state.plan)} />`;
+      lost=${state.step === "unknown" && state.error} back=${back} onApply=${() => apply(state.plan)} />`;
   return html`<${Dialog} title=${title} onClose=${requestClose}>
     ${children ? fields : progress}
     ${preview}
@@ -185,10 +193,10 @@ function Steps({ steps }) {
 }
 
 /**
- * @param {{ plan: Plan, isBusy: boolean, isDanger: boolean, back: { label: string, onClick: () => void },
- *   onApply: () => void }} props
+ * @param {{ plan: Plan, isBusy: boolean, isDanger: boolean, lost: Problem | false,
+ *   back: { label: string, onClick: () => void }, onApply: () => void }} props `lost`: why Apply got no result.
  */
-function Review({ plan, isBusy, isDanger, back, onApply }) {
+function Review({ plan, isBusy, isDanger, lost, back, onApply }) {
   const [typed, setTyped] = useState("");
   const summary = useRef(/** @type {HTMLElement | null} */ (null));
   // Do not focus the Apply button: a second Enter must not confirm an unread plan.
@@ -196,6 +204,8 @@ function Review({ plan, isBusy, isDanger, back, onApply }) {
   /** @param {Event} event */
   const onInput = (event) => setTyped(control(event).value);
   const tone = isDanger || plan.confirmation ? "danger" : "";
+  const hint = "Retry gets the result, and does not make the change twice";
+  const unknown = lost && { ...lost, message: OUTCOME_UNKNOWN, cause: lost.message, hint };
   return html`<form onSubmit=${submitted(onApply)}>
     <p class="lead" tabindex="-1" ref=${summary}>${plan.summary}</p>
     <${Steps} steps=${plan.steps} />
@@ -203,10 +213,11 @@ function Review({ plan, isBusy, isDanger, back, onApply }) {
     <${Warnings} texts=${plan.warnings} />
     <div class="field"><span>Equivalent command</span><${Command} text=${plan.command} /></div>
     ${plan.confirmation && html`<${Field} label="Type ${plan.confirmation} to confirm" onInput=${onInput} />`}
+    ${unknown && html`<${Failure} error=${unknown} />`}
     <footer>
-      <button type="button" disabled=${isBusy} onClick=${back.onClick}>${back.label}</button>
+      <button type="button" disabled=${isBusy || Boolean(lost)} onClick=${back.onClick}>${back.label}</button>
       <button class="primary ${tone}" disabled=${isBusy || typed !== plan.confirmation}>
-        ${isBusy ? "Applying…" : "Apply"}
+        ${isBusy ? "Applying…" : lost ? "Retry" : "Apply"}
       </button>
     </footer>
   </form>`;

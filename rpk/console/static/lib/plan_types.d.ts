@@ -10,10 +10,14 @@ interface Plan {
   confirmation: string;
 }
 
-/** The state of a change's dialog. `editing` shows the form, if there is one, and the last error. */
+/**
+ * The state of a change's dialog. `editing` shows the form, if there is one, and the last error.
+ * `unknown`: Apply got no result.
+ */
 type ChangeState =
   | { step: "editing"; error?: Problem }
   | { step: "planning" }
   | { step: "reviewing" | "applying"; plan: Plan }
+  | { step: "unknown"; plan: Plan; error: Problem }
   | { step: "discarding" }
   | { step: "done"; password: string };
