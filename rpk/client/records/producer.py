@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import confluent_kafka
 
 from rpk.client.deadline import Deadline
+from rpk.client.kafka.errors import RequiredAcls
 from rpk.client.records import codes
 from rpk.client.records.header_names import check_header_name
 from rpk.client.records.librdkafka import (
@@ -235,8 +236,12 @@ class RecordProducer:
         except self._exception as failure:
             self._poll(0)
             self._expiry.check()
+            name, settings = self._options.transactional_id or "", self._run.settings
+            acls = RequiredAcls(
+                settings.principal, {"transactional-id": ("write", name)}, settings.client_address
+            )
             raise library_error(
-                failure.args[0], f"cannot {action} the transaction of {self._options.transactional_id}"
+                failure.args[0], f"cannot {action} the transaction of {name}", acls
             ) from failure
 
     @property

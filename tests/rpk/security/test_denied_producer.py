@@ -72,6 +72,13 @@ def test_benchmark_reports_missing_acl_when_sending_after_the_denial(broker):
     assert "--operation write --topic orders" in denied.value.hint
 
 
+def test_a_denied_transaction_reports_the_missing_acl():
+    command = ["rpk", "topic", "produce", "orders", "--transactional-id", "nightly"]
+    result = subprocess.run(command, input="one\n", capture_output=True, text=True, timeout=60, check=False)
+    assert result.returncode == AuthError.exit_code, result.stderr
+    assert "--allow-principal User:app --operation write --transactional-id nightly" in result.stderr
+
+
 def test_dry_run_reports_the_missing_write_permission():
     command = ["rpk", "topic", "produce", "orders", "--dry-run"]
     result = subprocess.run(command, input="one\n", capture_output=True, text=True, timeout=60, check=False)
