@@ -14,7 +14,6 @@ from weakref import WeakSet
 from rpk.client.cluster_ids import reports_id
 from rpk.config.address_sources import ADMIN, KAFKA, REGISTRY, Api, endpoints
 from rpk.out.errors import ConfigError
-from rpk.system import paths
 
 if TYPE_CHECKING:
     from rpk.config.settings import Settings
@@ -55,11 +54,11 @@ def taken_address(settings: Settings, api: Api) -> TakenAddress | None:
             if reports_id(settings, api, cluster_id):
                 _recognized.add(settings)
                 return None
-            name = paths.local_cluster_name(settings.local_cluster)
+            start = settings.selection.applied_to("rpk container start")
             return TakenAddress(
                 f"the local cluster of profile {settings.profile} is stopped",
                 f"another cluster or program responded at {_HOST}:{port}",
-                f"start it with rpk container start{f' --name {name}' if name else ''}, or select the other "
+                f"start it with {start}, or select the other "
                 f"cluster with its own profile, with -X {api.key}={_HOST}:{port}, or with rpk profile clear",
             )
     return None

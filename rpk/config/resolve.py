@@ -13,6 +13,7 @@ from rpk.config import target
 from rpk.config.keys import BY_NAME, KEYS, Key, suggestion
 from rpk.config.settings import Settings, Value
 from rpk.out.errors import ConfigError, NotFound, UsageError
+from rpk.out.selection import Selection
 from rpk.system import paths
 
 if TYPE_CHECKING:
@@ -75,6 +76,7 @@ def resolve(
                 stored.append((host_access.SOURCE, host_access.host_values(node_path, node, others)))
     settings = Settings(merge([*layers, *stored]), profile=profile, path=path)
     settings.local_cluster, settings.node_source = local_cluster, node_source
+    settings.selection = _selection(settings, options, is_named=bool(profile and named))
     settings.has_profile_flag = bool(profile and options.profile) and not is_compatible
     if settings.has_profile_flag:
         target.refuse_conflicting_variables(settings, stored[0][1])
@@ -103,8 +105,20 @@ def resolve_profile(
         raise unknown_profile(name, files.names(), files.path)
     settings = Settings(merge([layer, files.globals_layer()]), profile=name, path=path)
     settings.local_cluster = files.local_cluster(name, paths.default_local_cluster(environment))
+    settings.selection = _selection(settings, options, is_named=True)
     target.inherit_tls(settings)
     return settings
+
+
+def _selection(settings: Settings, options: Options, *, is_named: bool) -> Selection:
+    """is_named: whether the user named the profile, which may then not be the current one."""
+    config = ("--config", options.config) if options.config else ()
+    sources = {settings.values[key].source for key in ("brokers", "admin.hosts")} - {"default"}
+    is_local = sources == {f"profile {settings.profile}"}
+    return Selection(
+        (*config, "--profile", settings.profile) if is_named else (),
+        paths.local_cluster_name(settings.local_cluster) if is_local else "",
+    )
 
 
 def unknown_profile(name: str, known: list[str], path: str) -> NotFound:

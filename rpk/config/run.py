@@ -77,6 +77,7 @@ class Run:
                 pager=not options.no_pager,
                 environment=self.environment,
             )
+            self._out.for_cluster = self.for_cluster
         return self._out
 
     @out.setter
@@ -105,6 +106,13 @@ class Run:
     def has_settings(self) -> bool:
         """Whether the settings have been resolved."""
         return self._settings is not None
+
+    def for_cluster(self, advice: str) -> str:
+        """Return `advice` with the `--profile` or `--name` of this run's cluster in its commands."""
+        # `rpk container` selects by its own --name, whichever profile is current.
+        if self._settings is None or self.command.startswith("rpk container"):
+            return advice
+        return self._settings.selection.applied_to(advice)
 
     def debug(self, text: str | Callable[[], str]) -> None:
         """Log a line to stderr if `-v` is set."""

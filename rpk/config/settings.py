@@ -15,6 +15,7 @@ from rpk.config.lists import comma_separated
 from rpk.config.token import TOKEN_OWNER, user_of
 from rpk.out.errors import ConfigError, UsageError
 from rpk.out.fix import setting_fix
+from rpk.out.selection import Selection
 
 KAFKA_PORT = 9092
 ADMIN_PORT = 9644
@@ -105,6 +106,8 @@ class Settings:
         """The source of the values that came from a broker's redpanda.yaml; empty if none was read."""
         self.local_cluster = ""
         """The directory of the `rpk container` cluster that the profile was written for, if any."""
+        self.selection = Selection()
+        """The arguments with which a command in a hint reaches this cluster."""
 
     def text(self, name: str) -> str:
         return self.values[name].text

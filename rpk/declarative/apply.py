@@ -102,8 +102,7 @@ def _apply(run: Run, session: Session, revert_file: str, hosts: HostPlan | None)
         session.skip_finished_steps()
         if session.plan.steps:  # secrets cannot be reverted
             saved = session.save_revert_file(revert_file)
-            profile = f" --profile {shlex.quote(run.options.profile)}" if run.options.profile else ""
-            run.out.notice(f"to revert: rpk cluster apply{profile} --prune -f {shlex.quote(saved)}")
+            run.out.notice(f"to revert: rpk cluster apply --prune -f {shlex.quote(saved)}")
         known = len(session.plan.notes)
         outcome = session.apply(move_timeout_s=run.timeout_s(SETTLE_S))
         for note in session.plan.notes[known:]:

@@ -372,7 +372,7 @@ def _used_ports(target: _Target) -> Iterator[_Problem]:
             holder = "a local cluster"
             fix = (
                 f"on {server.name}, as the user who started that cluster, "
-                f"run rpk container stop{f' --name {name}' if name else ''}"
+                f"run rpk container stop --name {name or 'default'}"
             )
         yield _Problem(f"port {port} of {server.name} is in use{f' by {holder}' if holder else ''}", fix)
 

@@ -79,7 +79,9 @@ def command(
     findings = _collect(run, root, topic or (), shards=shards)
     if fix and _apply_fixes(run, findings) and not run.options.dry_run:
         findings = _collect(run, root, topic or (), shards=shards)
-    findings, not_checked = split_not_checked([*explain_losses(findings, history), *gaps])
+    findings, not_checked = split_not_checked(
+        [each.for_cluster(run.for_cluster) for each in (*explain_losses(findings, history), *gaps)]
+    )
     advice = [each for each in findings if each.severity == ADVICE]
     findings = [each for each in findings if each.severity != ADVICE]
     bad = [each for each in findings if strict or each.severity == FATAL]

@@ -109,6 +109,8 @@ class Output:
         """Whether to report errors as Redpanda's rpk does: tables always end with an ERROR column, and a
         result's `error` in JSON is a string or absent.
         """
+        self.for_cluster: Callable[[str], str] = str
+        """Makes the commands in a hint, a warning or a notice select the run's cluster."""
         self.terminal_lock = threading.RLock()
         """Held while the live line (a progress line redrawn in place) is started or stopped, or while other
         output is printed during its display.
@@ -216,6 +218,9 @@ class Output:
                 FAILED if row["error"] else UNCHANGED if row["name"] in unchanged else sign
             )
         named = [(each.header.lower().replace("-", "_"), each.key) for each in columns]
+        for result in results:
+            if result.error is not None and result.error.hint:
+                result.error.hint = self.for_cluster(result.error.hint)
         data = [_result(result, named, error_as_text=self.error_column) for result in results]
         self.emit(data, *([plan] if plan else []), table)
         failed = [result for result in results if result.error is not None]
@@ -268,7 +273,7 @@ class Output:
 
     def notice(self, text: str) -> None:
         """Print an informational message to stderr."""
-        self._print_message(text)
+        self._print_message(self.for_cluster(text))
 
     def preview(self, table: Table) -> None:
         """Print a table to stderr before a confirmation prompt."""
@@ -286,6 +291,7 @@ class Output:
             self._write("".join(self._draw([Table(columns, changes)])))
 
     def warning(self, text: str) -> None:
+        text = self.for_cluster(text)
         if self._held is not None and self._held.hold(text):
             return
         if self._held_result:
@@ -387,6 +393,7 @@ class Output:
 
     def error(self, error: RpkError) -> None:
         """Print one error, as a JSON line when the format is JSON, on stderr."""
+        error.hint = error.hint and self.for_cluster(error.hint)
         if self.format == "json":
             warnings = self._held.take() if self._held is not None else []
             self._write_stderr(_json({**error.as_json(), **({"warnings": warnings} if warnings else {})}))
@@ -395,7 +402,7 @@ class Output:
         if error.cause:
             self._print_message(error.cause, "cause:", "dim", error.commands)
         if error.hint:
-            self._print_message(error.hint, "hint:", "cyan", error.commands)
+            self._print_message(error.hint, "hint:", "cyan", [*map(self.for_cluster, error.commands)])
 
     def colour_on(self, stream: TextIO) -> bool:
         return wants_colour(self.color, self.environment, stream)

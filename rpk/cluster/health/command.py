@@ -225,7 +225,7 @@ def show(run: Run, overview: Json, *, shards: bool = False) -> None:
         overview,
         Pairs(pairs, title="CLUSTER HEALTH OVERVIEW"),
         *_host_views(overview, hosts),
-        *_condition_views(overview, hosts),
+        *_condition_views(run, overview, hosts),
     )
     for each in storage:
         run.out.notice(f"{each.finding}: {each.fix}")
@@ -257,7 +257,7 @@ def _host_views(overview: Json, hosts: Hosts) -> list[View]:
     return [Table([Column(key.upper(), key) for key in rows[0]], rows, title="HOSTS")]
 
 
-def _condition_views(overview: Json, hosts: Hosts) -> list[View]:
+def _condition_views(run: Run, overview: Json, hosts: Hosts) -> list[View]:
     """Return the section about the brokers' conditions, if they report any."""
     lines = []
     for condition in one_per_host(overview["conditions"], hosts):
@@ -265,7 +265,7 @@ def _condition_views(overview: Json, hosts: Hosts) -> list[View]:
         lines += [
             f"{condition['severity']}: {problem.finding}",
             f"  {problem.evidence}",
-            f"  fix: {problem.fix}",
+            f"  fix: {run.for_cluster(str(problem.fix))}",
         ]
     if not lines:
         return []

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from rpk.client.hosts import Hosts
@@ -75,6 +75,14 @@ class Finding(NamedTuple):
         return [
             each.command for each in (self.fix, *self.other_fixes) if isinstance(each, Fix) and each.command
         ]
+
+    def for_cluster(self, select: Callable[[str], str]) -> Finding:
+        """Return the finding with `select` applied to the text of each fix."""
+
+        def changed(fix: str | Fix) -> str | Fix:
+            return fix._replace(text=select(fix.text)) if isinstance(fix, Fix) else select(fix)
+
+        return self._replace(fix=changed(self.fix), other_fixes=tuple(map(changed, self.other_fixes)))
 
     def with_fixes_of(self, others: Iterable[Finding]) -> Finding:
         """Keep the fixes of findings that this one replaces, each once."""
