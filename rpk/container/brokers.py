@@ -21,6 +21,7 @@ START_S = 60.0
 """The default startup timeout. It allows for a busy machine and a long recovery."""
 STOP_S = 20.0
 _ERROR_MARKERS = ("ERROR", "CRITICAL", "FATAL", "Error:", "error:", "Exception")
+_FAILED_START = "redpanda: "
 CLEAN_SHUTDOWN_MARKER = "stopped cleanly"
 """Text in a broker's last log line after a graceful shutdown."""
 LOG_VARIABLE = "RPK_BROKER_LOG"
@@ -46,8 +47,8 @@ def brokers(cluster: Cluster) -> str:
 def exit_reason(cluster: Cluster, tail: list[str]) -> str:
     """Return why a broker exited, judging by the last line of its log."""
     line = next((line.strip() for line in reversed(tail) if line.strip()), "")
-    if any(word in line for word in _ERROR_MARKERS):
-        return line
+    if line.startswith(_FAILED_START) or any(word in line for word in _ERROR_MARKERS):
+        return line.removeprefix(_FAILED_START)
     if CLEAN_SHUTDOWN_MARKER in line:
         return f"shut down cleanly by a signal; restart it with {cluster.command('start')}"
     return "killed or out of memory; its log shows no error"
@@ -141,7 +142,7 @@ class ProcessRuntime:
 
 def is_decommissioned(cluster: Cluster, node: Node) -> bool:
     """Return whether the broker has recorded that it left the cluster."""
-    return os.path.exists(os.path.join(cluster.node_directory(node), "data", "decommissioned"))
+    return os.path.exists(os.path.join(cluster.data_directory(node), "decommissioned"))
 
 
 def require_visible(cluster: Cluster, nodes: Iterable[Node] | None = None) -> None:
@@ -153,7 +154,7 @@ def require_visible(cluster: Cluster, nodes: Iterable[Node] | None = None) -> No
         if (
             process.may_be_invisible(node.pid_namespace)
             and not process.is_visible(node.identity)
-            and process.stays_locked(os.path.join(_data_directory(cluster, node), "pid.lock"))
+            and process.stays_locked(os.path.join(cluster.data_directory(node), "pid.lock"))
         ):
             raise OperationFailed(
                 f"broker {node.node_id} of the local cluster runs in another PID namespace; nothing was changed",
@@ -161,11 +162,6 @@ def require_visible(cluster: Cluster, nodes: Iterable[Node] | None = None) -> No
                 hint="run this command in the container or on the host that started the cluster",
                 name="PROCESS_NOT_VISIBLE",
             )
-
-
-def _data_directory(cluster: Cluster, node: Node) -> str:
-    settings = {key: value for key, _, value in (each.partition("=") for each in cluster.settings)}
-    return os.path.join(cluster.node_directory(node), settings.get("redpanda.data_directory", "data"))
 
 
 def with_bytecode_cache(environment: Mapping[str, str]) -> dict[str, str]:
@@ -222,7 +218,7 @@ def _await_ready(
     if readable:
         raise OperationFailed(
             f"broker {node.node_id} exited during startup",
-            cause=cause.removeprefix("redpanda: "),
+            cause=cause.removeprefix(_FAILED_START),
             hint=f"the full log is {log}; the data is unchanged, so you can retry {cluster.command('start')}",
         )
     return False

@@ -124,6 +124,10 @@ class Cluster:
     def node_directory(self, node: Node) -> str:
         return os.path.join(self.directory, f"node-{node.node_id}")
 
+    def data_directory(self, node: Node) -> str:
+        settings = {key: value for key, _, value in (each.partition("=") for each in self.settings)}
+        return os.path.join(self.node_directory(node), settings.get("redpanda.data_directory", "data"))
+
     def log_path(self, node: Node) -> str:
         return os.path.join(self.node_directory(node), "broker.log")
 

@@ -8,6 +8,7 @@ from typer import Argument, Option
 
 from rpk.container import cluster as clusters
 from rpk.container.brokers import require_visible
+from rpk.container.refill import save_identities
 from rpk.container.runtimes import runtime
 from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError
 from rpk.out.output import ITEM_FIELDS, ItemResult
@@ -82,6 +83,8 @@ def do_each(
             raise missing_cluster_error(run, name)
         nodes = select_brokers(cluster, broker_args)
         require_visible(cluster, nodes)
+        if not run.options.dry_run:
+            save_identities(run, cluster)  # certificates may have changed since the start
         results = []
         for node in nodes:
             error: RpkError | None = None

@@ -22,6 +22,7 @@ from rpk.container import (
     members,
     neighbors,
     node_file,
+    refill,
     runtimes,
     seeds,
     selection,
@@ -156,7 +157,8 @@ def command(
 
     Data and logs are kept in the user's state directory. An existing cluster restarts with its settings, and on its
     previous ports unless a port flag gives others. If a port is in use, the next free one is taken and printed; a later
-    start with --strict-ports returns to the requested one.
+    start with --strict-ports returns to the requested one. A broker whose data directory is gone is refilled from the
+    others.
 
     --file, --topic and --user can be given at every start: missing items are created, partition counts are increased,
     configs are updated, and nothing is deleted. The file is that of rpk cluster apply. A user without a password gets a
@@ -232,6 +234,7 @@ def command(
                 cluster = broker_runtime.start(cluster, run.environment, run.out.notice)
         try:
             cluster, in_use = _wait_until_ready(run, broker_runtime, before, cluster, retries)
+            refill.save_identities(run, cluster)
             profile, switched = "" if no_profile else in_use.profile, False
             if not no_profile and not access.has_profile(run, cluster):
                 cluster, profile, switched = select_profile(cluster, run.environment)
@@ -476,9 +479,10 @@ def prepare_restart(
     if not ended:
         run.out.notice("the local cluster is already running")
         return cluster
-    whole = len(ended) == len(cluster.nodes)
-    subject = "the local cluster" if whole else f"broker {', '.join(str(node.node_id) for node in ended)}"
-    run.out.notice(f"restarting {subject} with its existing data")
+    lost = refill.prepare_refill(run, cluster, ended)
+    if intact := [str(node.node_id) for node in ended if node not in lost]:
+        subject = "the local cluster" if len(intact) == len(cluster.nodes) else f"broker {', '.join(intact)}"
+        run.out.notice(f"restarting {subject} with its existing data")
     planned, notes = addresses.replan(
         ended, ports, strict=strict, taken=reserved | neighbors.ports(cluster.nodes)
     )

@@ -7,6 +7,7 @@ from rpk.container import cluster as clusters
 from rpk.container import console, selection
 from rpk.container.brokers import RUNNING, require_visible
 from rpk.container.cluster import DEFAULT_NAME
+from rpk.container.refill import save_identities
 from rpk.container.runtimes import runtime
 from rpk.out.errors import OperationFailed
 from rpk.out.output import ItemResult
@@ -45,6 +46,7 @@ def command(name: selection.Name = DEFAULT_NAME) -> None:
             return
         with run.waiting("the local cluster to stop"):
             console.stop(home)
+            save_identities(run, cluster)
             _, ended = broker_runtime.stop(cluster)
     if not ended:
         run.out.notice("the local cluster was not running")
