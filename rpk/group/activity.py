@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.groups import OFFSETS_TOPIC
-from rpk.client.kafka.topic_permissions import require_permission
+from rpk.client.kafka.permissions import require_permission
 from rpk.client.net.broken_connection import WireError
 from rpk.client.records.batch_consumer import BatchConsumer
 from rpk.client.records.librdkafka import ConsumerOptions

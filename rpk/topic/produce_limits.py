@@ -14,7 +14,7 @@ from engine.model.topic_config import SCHEMA_CHECKS
 from engine.model.topic_name import INTERNAL_TOPICS
 from engine.wire.compression import RATIO_EXEMPT_BYTES, decompression_limit, describe_limit
 from rpk.client.kafka.configs import TOPIC, Config
-from rpk.client.kafka.topic_permissions import require_permission
+from rpk.client.kafka.permissions import require_permission
 from rpk.out.errors import AuthError, OperationFailed, RpkError, result_or_raise
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from rpk.client.kafka.client import KafkaClient
 from rpk.client.kafka.configs import TOPIC, Config
 from rpk.client.kafka.data_loss import inherited_value, topic_losses
 from rpk.client.kafka.model import EARLIEST, LATEST, Topic
-from rpk.client.kafka.topic_permissions import require_permission
+from rpk.client.kafka.permissions import require_permission
 from rpk.client.kafka.topics import NewTopic
 from rpk.console.api import groups
 from rpk.console.api.topics import TopicParams, describe, is_internal
