@@ -22,6 +22,13 @@ _OPERAND = re.compile(rf"""\s*({_STRING}|'[^']*'|[^\s"'=!<>~]\S*)""")
 _JOIN = re.compile(r"\s+(and|or)\b", re.IGNORECASE)
 _SNAKE = re.compile(r"_+(.)")
 _NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]{1,9})?")
+_TYPED_NUMBER = re.compile(
+    r"[-+]?(?=\.?[0-9])(?:0|[1-9][0-9]*|[1-9][0-9]{0,2}(?:[,_][0-9]{3})+)?(?:\.[0-9]*)?(?:[eE][-+]?[0-9]{1,9})?"
+)
+"""A number as people type it: also `1,000`, `1_000`, `+5` and `.5`."""
+_NUMERIC_START = re.compile(r"[-+]?[$€£¥]?[-+]?[.,]?\d")
+_DATE_OR_TIME = re.compile(r"[0-9]{4}-[0-9]{2}|[0-9]{2}:[0-9]{2}")
+_DIGITS_WITH_COMMA = re.compile(r"[-+]?[0-9.]*,[0-9.,]*")
 _COMPARISONS = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 # Numbers stay text, so that they are exact and compare like Protobuf's quoted 64-bit integers.
 _JSON = json.JSONDecoder(parse_int=str, parse_float=str, parse_constant=str)
@@ -108,7 +115,21 @@ class Clause(NamedTuple):
         compare = _COMPARISONS[self.operator]
         if self.number is None:
             return bool(compare(text, self.operand))
-        return bool(_NUMBER.fullmatch(text) and compare(Decimal(text), self.number))
+        if self.operator == "=":  # an identifier such as +4930 equals only itself
+            return text == self.operand or bool(_NUMBER.fullmatch(text) and Decimal(text) == self.number)
+        number = _number(text)
+        return number is not None and bool(compare(number, self.number))
+
+
+def _number(text: str) -> Decimal | None:
+    return Decimal(text.replace(",", "")) if _TYPED_NUMBER.fullmatch(text) else None
+
+
+def _resembles_number(word: str, comparison: str) -> bool:
+    """Return whether comparing an unquoted word as text would be a surprise, as for `> 10k` or `= 19,99`."""
+    if comparison == "~" or not _NUMERIC_START.match(word):
+        return False
+    return bool(_DIGITS_WITH_COMMA.fullmatch(word)) if comparison == "=" else not _DATE_OR_TIME.match(word)
 
 
 def satisfies(
@@ -170,7 +191,13 @@ class _Parser:
         if word == "null" and comparison != "=":
             raise self._error("= or != with null", word)
         operand = None if word == "null" else self._unquoted(word)
-        number = Decimal(word) if _NUMBER.fullmatch(word) else None
+        number = _number(word)
+        if number is None and _resembles_number(word, comparison):
+            raise UsageError(
+                "the field filter is invalid",
+                cause=f"{word[:40]!r} is not a number",
+                hint="write a number like 1000, 1,000 or 19.99, or put it in quotes to compare it as text",
+            )
         return Clause(source, path, comparison, symbol.startswith("!"), operand, number)
 
     def take(self, pattern: re.Pattern[str], expected: str) -> re.Match[str]:
