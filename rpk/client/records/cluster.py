@@ -32,7 +32,8 @@ MISSING = "missing"
 class Cluster:
     """Threads may share it. Close it afterwards."""
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: Run, client: KafkaClient | None = None) -> None:
+        """client: the one to use from the start."""
         self.topic_ids: dict[str, str] = {}
         """The ID that each topic had when the read began to cover it; empty if the brokers have no IDs."""
         self.read_replicas: set[str] = set()
@@ -41,7 +42,7 @@ class Cluster:
         """An upper bound for the round-trip time to the brokers."""
         self._run = run
         self._lookup: TopicLookup | None = None
-        self._client: KafkaClient | None = None
+        self._client = client
         self._lock = threading.RLock()
         self._is_closed = False
 

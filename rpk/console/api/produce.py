@@ -20,7 +20,7 @@ from rpk.client.records.producer import OutgoingRecord
 from rpk.client.records.source import Record
 from rpk.client.schema_contexts import TopicContexts
 from rpk.console.api.records import Positions
-from rpk.console.api.topic_changes import require_same_topic, user_topic
+from rpk.console.api.topic_changes import user_topic
 from rpk.console.call import Call, Int32, Json, Name, Offset, Params, Plan, Step, pluralize
 from rpk.console.records.fields import Decoder, as_text, details, exact_headers
 from rpk.console.records.reader import Reader
@@ -52,11 +52,12 @@ class Data(Params, frozen=True):
 
 
 class Original(Params, frozen=True):
-    """The position of the record that is being edited."""
+    """The position of the record that is being edited, and the ID that its topic had when it was shown."""
 
     topic: Name
     partition: Int32
     offset: Offset
+    topic_id: Name | None = None
 
 
 class ProduceParams(Params, frozen=True):
@@ -75,6 +76,7 @@ class ProduceParams(Params, frozen=True):
 class ResendParams(Params, frozen=True):
     """Records to resend from `topic`. `to` is the target topic or, with `by_header`, the header that names
     each record's target. Records of aborted and open transactions are left out unless `uncommitted` is set.
+    `topic_id` is the ID that the topic had when the records were shown.
     """
 
     topic: Name
@@ -82,6 +84,7 @@ class ResendParams(Params, frozen=True):
     to: Name
     by_header: bool = False
     uncommitted: bool = False
+    topic_id: Name | None = None
 
 
 def produce(call: Call, params: ProduceParams) -> Plan:
@@ -196,7 +199,7 @@ def _compact(text: bytes) -> bytes:
 def _read_original(call: Call, original: Original) -> tuple[Record, bool]:
     """Return the record that is being edited, and whether it is committed."""
     positions = [(original.partition, int(original.offset))]
-    with Reader(call.run, original.topic) as reader:
+    with Reader(call.run, original.topic, original.topic_id) as reader:
         (record,) = read_selection(reader, positions)
         return record, not reader.uncommitted(positions)
 
@@ -240,10 +243,11 @@ def _size(data: bytes | None) -> str:
 
 def resend(call: Call, params: ResendParams) -> Plan:
     """Plan to produce copies of records, byte for byte but with new timestamps. The originals remain."""
-    records, warnings = _records_to_resend(call, params)
+    with Reader(call.run, params.topic, params.topic_id) as reader:
+        records, warnings = _records_to_resend(reader, params)
+        topic_id = reader.topic_id
     targets = [_target(record, params) for record in records]
     with kafka.connect(call.run) as client:
-        (source,) = client.named_topics([params.topic])
         destinations = {
             name: Destination.describe(client, user_topic(client, name)) for name in dict.fromkeys(targets)
         }
@@ -278,10 +282,8 @@ def resend(call: Call, params: ResendParams) -> Plan:
         )
 
     def apply(call: Call) -> Json:
-        with kafka.connect(call.run) as client:
-            require_same_topic(client, source)
         # All are read first, so that a record that has expired meanwhile stops the change before anything is sent.
-        with Reader(call.run, params.topic) as reader:
+        with Reader(call.run, params.topic, topic_id) as reader:
             routed = [(each, routes[_position(each)]) for each in read_selection(reader, list(routes))]
         copies = [(destinations[route.topic], copy_of(each, route.partition)) for each, route in routed]
         written = send(call.run, copies)
@@ -300,17 +302,16 @@ def resend(call: Call, params: ResendParams) -> Plan:
             *subjects.warnings,
         ],
         confirmation=params.to if hazards else "",
-        command=resend_commands(call, params.topic, routes),
+        command=resend_commands(call, params.topic, routes, uncommitted=params.uncommitted),
         apply=apply,
     )
 
 
-def _records_to_resend(call: Call, params: ResendParams) -> tuple[list[Record], list[str]]:
+def _records_to_resend(reader: Reader, params: ResendParams) -> tuple[list[Record], list[str]]:
     """Return the selected records that may be resent, and a warning about any uncommitted ones."""
     positions = [(partition, int(offset)) for partition, offset in params.places]
-    with Reader(call.run, params.topic) as reader:
-        records = list(read_selection(reader, positions))
-        uncommitted = reader.uncommitted(positions)
+    records = list(read_selection(reader, positions))
+    uncommitted = reader.uncommitted(positions)
     if not uncommitted:
         return records, []
     subject = f"{pluralize(len(uncommitted), 'record')} of {_UNCOMMITTED}"

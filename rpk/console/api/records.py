@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections import deque
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Annotated, Literal, TypedDict
 
 import msgspec
 
-from rpk.client.kafka.model import EARLIEST
-from rpk.config.moments import parse_time
-from rpk.console.call import Call, Int32, Name, Offset, as_json_string
+from rpk.client.records.source import Record
+from rpk.console.call import Call, Int32, Offset, as_json_string, pluralize
 from rpk.console.records.export import CSV_HEADER, csv_line, json_line
 from rpk.console.records.fields import Decoder, Details, Row, Summary, details, row
-from rpk.console.records.filters import FilterParams, RecordsParams
+from rpk.console.records.filters import FilterParams, RangeParams, RecordsParams
 from rpk.console.records.matching import Matcher
 from rpk.console.records.page import Page
-from rpk.console.records.reader import TAIL_WAIT_MS, Reader
+from rpk.console.records.reader import TAIL_WAIT_MS, Reader, TopicRecreated
 from rpk.console.records.search import Search
-from rpk.out.errors import OperationFailed, RpkError, UsageError
+from rpk.console.records.transactions import Position, State
+from rpk.out.errors import RpkError
 
 REPORT_S = 0.25
 TAIL_ROWS_MAX = 50
@@ -28,22 +28,22 @@ TAIL_ROWS_MAX = 50
 TAIL_S = 60.0
 """Lifetime of a live tail stream. The page then reconnects, which checks its session again."""
 METADATA_CHECK_S = 3.0
-"""How often a tail checks whether its topic was deleted, recreated or extended; librdkafka reports none of these."""
+"""How often a tail checks whether its topic was deleted, recreated or extended, or has other leaderless partitions."""
 SELECTION_MAX = 2000
-EXPORT_BYTES_MAX = 64 << 20
+EXPORT_PART_BYTES = 1 << 20
+"""The size of the records after which a part of an export is sent early."""
 
 Positions = Annotated[list[tuple[Int32, Offset]], msgspec.Meta(min_length=1, max_length=SELECTION_MAX)]
+_Batch = tuple[Sequence[Record], int]
+"""Records to export, and the percentage of the work that is done after them."""
 
 
-class SearchParams(FilterParams, frozen=True):
+class SearchParams(RangeParams, frozen=True):
     """A search. Without `offset`, `time` or `oldest`, the newest records come first. `cursor` continues an
-    earlier search. `until` ends each partition before its first record at or after that time.
+    earlier search that had the same parameters.
     """
 
     oldest: bool = False
-    offset: Offset | None = None
-    time: Name | None = None
-    until: Name | None = None
     limit: Annotated[int, msgspec.Meta(ge=1, le=500)] = 50
     cursor: dict[int, tuple[Offset, Offset]] | None = None
 
@@ -54,7 +54,6 @@ class TailParams(FilterParams, frozen=True):
     """
 
     cursor: dict[int, Offset | None] | None = None
-    topic_id: Name | None = None
 
 
 class RecordParams(RecordsParams, frozen=True, kw_only=True):
@@ -62,16 +61,21 @@ class RecordParams(RecordsParams, frozen=True, kw_only=True):
     offset: Offset
 
 
-class ExportParams(RecordsParams, frozen=True, kw_only=True):
-    """The records to export, as (partition, offset) pairs, and the file format."""
+class ExportParams(RangeParams, frozen=True, kw_only=True):
+    """An export of the records at `places`, which are (partition, offset) pairs, or else of all matches."""
 
-    places: Positions
+    places: Positions | None = None
     format: Literal["jsonl", "csv"]
 
 
 class SearchEvent(TypedDict):
-    """The page so far. `read` counts the records that `cursor` has passed, so the counts of pages add up."""
+    """The page so far. `read` counts the records that `cursor` has passed, so the counts of pages add up.
 
+    `withheld` describes the records that cannot be read until a transaction ends.
+    """
+
+    topic_id: str
+    withheld: str | None
     records: list[Row]
     cursor: dict[int, tuple[str, str]]
     read: int
@@ -95,40 +99,54 @@ class TailEvent(TypedDict):
 
 
 class ExportEvent(TypedDict):
-    """The next part of the file."""
+    """The next part of the file, and the totals so far. The file is complete only if the stream ends without error.
+
+    `blocker` is the open transaction that the export is waiting for.
+    """
 
     text: str
+    records: int
+    percent: int
+    undecoded: int
+    blocker: str | None
 
 
 def search(call: Call, params: SearchParams) -> Generator[SearchEvent | None, None, None]:
     """Search the topic, and stream the page of results as it fills."""
     decoder = Decoder.for_request(call.run, params)
     matcher = Matcher.for_request(params, decoder)
-    from_ms, until_ms = _time_range(params)
-    with Reader(call.run, params.topic, read_committed=params.committed) as reader:
-        extents, errors = reader.offset_ranges(params.partition, from_ms, until_ms)
-        if params.cursor is None:
-            requested = dict.fromkeys(extents, range(int(params.offset or 0), 1 << 63))
-        else:
+    with _range_reader(call, params) as reader:
+        extents, errors = reader.offset_ranges(params.partition)
+        ranges, postponed = params.from_offset(extents), {}
+        if params.cursor is not None:
             requested = {
                 index: range(int(start), int(stop)) for index, (start, stop) in params.cursor.items()
             }
-        ranges = {
-            index: range(max(each.start, requested[index].start), min(each.stop, requested[index].stop))
-            for index, each in extents.items()
-            if index in requested
-        }
-        # What an unavailable partition has left is kept for the next page.
-        postponed = {index: each for index, each in requested.items() if params.cursor and index in errors}
+            ranges = {
+                index: range(max(each.start, requested[index].start), min(each.stop, requested[index].stop))
+                for index, each in extents.items()
+                if index in requested
+            }
+            # What an unavailable partition has left is kept for the next page.
+            postponed = {index: each for index, each in requested.items() if index in errors}
         is_forward = params.oldest or params.offset is not None or params.time is not None
         page = Page(ranges, params.limit, newest_first=not is_forward)
         running = Search(reader, matcher, decoder, page)
         problems = [error.message for error in errors.values()]
+        marked: set[Position] = set()
 
-        def state() -> SearchEvent:
+        def report() -> Generator[SearchEvent | None, None, None]:
+            rows = [match.row for match in page.matches]
+            if params.uncommitted:
+                yield from _mark_transactions(
+                    reader, [each for each in rows if _position(each) not in marked]
+                )
+                marked.update(map(_position, rows))
             cursor = {**page.cursor(), **postponed}
-            return {
-                "records": [match.row for match in page.matches],
+            yield {
+                "topic_id": reader.topic_id,
+                "withheld": _withheld(params.topic, reader.withheld),
+                "records": rows,
                 "cursor": {index: (str(each.start), str(each.stop)) for index, each in cursor.items()},
                 "read": page.records_read(),
                 "offsets": str(sum(map(len, ranges.values()))),
@@ -141,51 +159,53 @@ def search(call: Call, params: SearchParams) -> Generator[SearchEvent | None, No
 
         report_s = time.monotonic() + REPORT_S
         for _ in running.steps():
-            is_due = time.monotonic() >= report_s
-            yield state() if is_due else None
-            report_s = time.monotonic() + REPORT_S if is_due else report_s
-        if page.matches and not params.committed:
-            yield state()  # the rows need not wait for their marks
-            problems += yield from _mark_transactions(reader, [match.row for match in page.matches])
-        yield state()
+            yield None
+            if time.monotonic() >= report_s:
+                yield from report()
+                report_s = time.monotonic() + REPORT_S
+        if stale := reader.staleness():
+            problems.append(f"newer records: {stale.message}")
+        yield from report()
+        reader.check_topic()
 
 
-def _mark_transactions(reader: Reader, rows: Iterable[Summary]) -> Generator[None, None, list[str]]:
-    """Set `aborted` or `open` in the rows that are not committed. Return the problems, which do not end a stream."""
-    by_position = {(each["partition"], int(each["offset"])): each for each in rows}
-    try:
-        states = yield from reader.transaction_states(by_position)
-    except RpkError as error:
-        return [f"whether these records were committed: {error.message}"]
+def _range_reader(call: Call, params: RangeParams) -> Reader:
+    return Reader(
+        call.run, params.topic, params.topic_id, span=params.span(), read_committed=not params.uncommitted
+    )
+
+
+def _withheld(topic: str, starts: Mapping[int, int]) -> str | None:
+    if not starts:
+        return None
+    first = min(starts)
+    others = f", and in {pluralize(len(starts) - 1, 'other partition')}" if len(starts) > 1 else ""
+    return (
+        f"A transaction is open in {topic}/{first} since offset {starts[first]}{others}. "
+        "Later records are not shown until it ends, unless you include uncommitted records in Options."
+    )
+
+
+def _position(record: Summary) -> Position:
+    return record["partition"], int(record["offset"])
+
+
+def _mark_transactions(reader: Reader, rows: Iterable[Summary]) -> Generator[None, None, None]:
+    """Set `aborted` or `open` in the rows that are not committed. Raises RpkError, so that none is sent unmarked."""
+    by_position = {_position(each): each for each in rows}
+    states = yield from reader.transaction_states(by_position)
     for position, state in states.items():
         by_position[position][state] = True
-    return []
-
-
-def _time_range(params: SearchParams) -> tuple[int, int | None]:
-    """Return the start and end times of a new search. A cursor already holds the resulting offsets."""
-    if params.cursor is not None:
-        return EARLIEST, None
-    from_ms = EARLIEST if params.time is None else _milliseconds(params.time, "time")
-    until_ms = None if params.until is None else _milliseconds(params.until, "until")
-    if until_ms is not None and until_ms <= from_ms:
-        raise UsageError("the end time is not after the start time", hint="choose a later end time")
-    return from_ms, until_ms
-
-
-def _milliseconds(text: str, name: str) -> int:
-    """Parse a time. Digits are epoch milliseconds, which `parse_time` would recognize only with exactly 13 digits."""
-    if re.fullmatch("[0-9]{1,18}", text):
-        return int(text)
-    return max(0, parse_time(text, int(time.time() * 1000), option_name=name))
 
 
 def tail(call: Call, params: TailParams) -> Generator[TailEvent | None, None, None]:
-    """Stream new records. Each event has the cursor at which a later tail resumes."""
+    """Stream new records. Each event has the cursor at which a later tail resumes, also in a recreated topic."""
     decoder = Decoder.for_request(call.run, params)
     matcher = Matcher.for_request(params, decoder)
-    with Reader(call.run, params.topic, read_committed=params.committed, wait_ms=TAIL_WAIT_MS) as reader:
+    reader = Reader(call.run, params.topic, read_committed=not params.uncommitted, wait_ms=TAIL_WAIT_MS)
+    with reader, suppress(TopicRecreated):
         layout = topic_id, _ = reader.layout()
+        reader.topic_id = topic_id
         extents, errors = reader.offset_ranges(params.partition)
         cursor: dict[int, int | None] = {}
         if params.cursor is None:
@@ -208,16 +228,15 @@ def tail(call: Call, params: TailParams) -> Generator[TailEvent | None, None, No
             read, matched = read + len(records), matched + len(matches)
             if (now_s := time.monotonic()) < report_s:
                 continue
-            problems = [error.message for error in errors.values()]
-            if rows and not params.committed:
-                problems += yield from _mark_transactions(reader, rows)
+            if params.uncommitted:
+                yield from _mark_transactions(reader, rows)
             yield {
                 "records": list(reversed(rows)),
                 "read": read,
                 "matched": matched,
                 "cursor": {index: as_json_string(offset) for index, offset in cursor.items()},
                 "topic_id": topic_id,
-                "unavailable": problems,
+                "unavailable": [error.message for error in errors.values()],
             }
             if now_s >= end_s:
                 return
@@ -233,9 +252,10 @@ def get_record(call: Call, params: RecordParams) -> Details:
     """Return one record with its full key, value and headers."""
     decoder = Decoder.for_request(call.run, params)
     positions = [(params.partition, int(params.offset))]
-    with Reader(call.run, params.topic) as reader:
+    with Reader(call.run, params.topic, params.topic_id) as reader:
         (record,) = (each for each in reader.read_positions(positions) if each is not None)
         result = details(record, decoder)
+        result["topic_id"] = reader.topic_id
         try:
             for state in reader.states(positions).values():
                 result[state] = True
@@ -245,21 +265,68 @@ def get_record(call: Call, params: RecordParams) -> Details:
 
 
 def export(call: Call, params: ExportParams) -> Generator[ExportEvent | None, None, None]:
-    """Stream a file of whole records, by partition and offset."""
+    """Stream a file of whole records. Those of each partition are in offset order."""
     decoder = Decoder.for_request(call.run, params)
+    matcher = Matcher.for_request(params, decoder)
     line_of = csv_line if params.format == "csv" else json_line
-    if params.format == "csv":
-        yield {"text": CSV_HEADER}
-    size = 0
-    with Reader(call.run, params.topic) as reader:
-        for record in reader.read_positions(
-            [(partition, int(offset)) for partition, offset in params.places]
-        ):
-            line = "" if record is None else line_of(record, decoder)
-            size += len(line)
-            if size > EXPORT_BYTES_MAX:
-                raise OperationFailed(
-                    f"the export exceeds {EXPORT_BYTES_MAX >> 20} MiB",
-                    hint="select fewer records, or use rpk topic consume",
+    header = CSV_HEADER if params.format == "csv" else ""
+    if params.places is None:
+        reader = _range_reader(call, params)
+        batches = _matches(reader, matcher, params)
+    else:
+        reader = Reader(call.run, params.topic, params.topic_id)
+        batches = _selected(reader, [(partition, int(offset)) for partition, offset in params.places])
+    with reader:
+        exported = 0
+        for records, percent in _parts(batches):
+            states: dict[Position, State] = {}
+            if params.uncommitted or params.places is not None:
+                states = yield from reader.transaction_states(
+                    (each.partition(), each.offset()) for each in records
                 )
-            yield {"text": line} if line else None
+            lines = (
+                line_of(each, decoder, states.get((each.partition(), each.offset()))) for each in records
+            )
+            exported += len(records)
+            yield {
+                "text": header + "".join(lines),
+                "records": exported,
+                "percent": percent,
+                "undecoded": matcher.undecoded,
+                "blocker": reader.blocker,
+            }
+            header = ""
+        reader.check_topic()
+
+
+def _matches(reader: Reader, matcher: Matcher, params: RangeParams) -> Iterator[_Batch]:
+    ranges = params.from_offset(reader.complete_ranges(params.partition))
+    total = sum(map(len, ranges.values()))
+    for records in reader.read(ranges):
+        yield matcher.select(records), 100 * (total - reader.offsets_left(ranges)) // total
+    if stale := reader.staleness():
+        raise stale
+
+
+def _selected(reader: Reader, positions: Sequence[Position]) -> Iterator[_Batch]:
+    found = 0
+    for record in reader.read_positions(positions):
+        found += record is not None
+        yield () if record is None else (record,), 100 * found // len(positions)
+
+
+def _parts(batches: Iterable[_Batch]) -> Iterator[_Batch]:
+    """Regroup batches into parts of limited size and age. There is at least one part, and each may be empty."""
+    part: list[Record] = []
+    size, report_s = 0, time.monotonic() + REPORT_S
+    for records, percent in batches:
+        for record in records:
+            part.append(record)
+            size += len(record.key() or b"") + len(record.value() or b"")
+            if size >= EXPORT_PART_BYTES:
+                yield part, percent
+                part, size = [], 0
+        if time.monotonic() >= report_s:
+            yield part, percent
+            part, size, report_s = [], 0, time.monotonic() + REPORT_S
+    yield part, 100

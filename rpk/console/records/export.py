@@ -8,6 +8,7 @@ import json
 from rpk.client.record_display import Field, as_text
 from rpk.client.records.source import Record
 from rpk.console.records.fields import Decoder, exact_headers
+from rpk.console.records.transactions import State
 from rpk.out import csv_rows
 from rpk.out.records.envelope import json_formatter
 from rpk.topic.schemas import DecodedRecord
@@ -26,15 +27,17 @@ CSV_HEADER = csv_rows.text(
             "value_encoding",
             "headers",
             "decoded",
+            "transaction",
         ]
     ]
 )
 
 
-def json_line(record: Record, decoder: Decoder) -> str:
+def json_line(record: Record, decoder: Decoder, state: State | None) -> str:
     """Return a line that `rpk topic produce -f json` reads. `decoded` lists the fields that are not the stored data.
 
-    A field is decoded only if its schema encodes the JSON to the same data again.
+    A field is decoded only if its schema encodes the JSON to the same data again. A record that is not committed has
+    the field `transaction`, for which `produce` refuses it.
     """
     headers = exact_headers(record)
     data = {"key": record.key(), "value": record.value()}
@@ -46,10 +49,12 @@ def json_line(record: Record, decoder: Decoder) -> str:
             sides.append(side)
     exported = DecodedRecord(record, data["key"], data["value"], None, list(headers))
     line = json_formatter(pretty=False)([exported]).decode()
-    return f'{line.rstrip()[:-1]},"decoded":{json.dumps(",".join(sides))}}}\n' if sides else line
+    marks = {"decoded": ",".join(sides), "transaction": state}
+    added = "".join(f',"{name}":{json.dumps(text)}' for name, text in marks.items() if text)
+    return f"{line.rstrip()[:-1]}{added}}}\n"
 
 
-def csv_line(record: Record, decoder: Decoder) -> str:
+def csv_line(record: Record, decoder: Decoder, state: State | None) -> str:
     """Return a row under `CSV_HEADER`. An encoding is empty for text, or else `base64` or `null`."""
     headers = exact_headers(record)
     fields = decoder.fields(record, headers)
@@ -59,7 +64,7 @@ def csv_line(record: Record, decoder: Decoder) -> str:
         for name, data in headers
     ]
     position = record.topic(), record.partition(), record.offset(), record.timestamp()[1]
-    return csv_rows.text([[*position, *key, *value, listed or None, _decoded_sides(*fields)]])
+    return csv_rows.text([[*position, *key, *value, listed or None, _decoded_sides(*fields), state]])
 
 
 def _data(field: Field | None) -> bytes | None:

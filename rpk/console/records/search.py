@@ -63,7 +63,7 @@ class Search:
         matches: dict[int, list[Match]] = {partition: [] for partition in windows}
         furthest_timestamps: dict[int, int] = {}
         counts: Counter[int] = Counter()
-        size, load = 0, 0.0
+        size, load, fetched = 0, 0.0, self._reader.fetched
         for records in self._reader.read(windows):
             for partition, group in groupby(records, key=methodcaller("partition")):
                 run = list(group)
@@ -74,7 +74,7 @@ class Search:
                 matches[partition] = self._nearest(matches[partition], run, counts[partition])
                 counts[partition] += len(run)
             size += sum(map(len, filter(None, map(methodcaller("value"), records))))
-            load = max(counts.total() / WINDOW_RECORDS, size / WINDOW_BYTES)
+            load = max((self._reader.fetched - fetched) / WINDOW_RECORDS, size / WINDOW_BYTES)
             if may_abandon and load > LOAD_MAX:
                 return load
             yield

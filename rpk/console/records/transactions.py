@@ -36,6 +36,8 @@ def transaction_states(
     pending: dict[TopicPartition, list[int]] = {}
     for partition, offset in sorted(set(positions)):
         pending.setdefault((topic, partition), []).append(offset)
+    if not pending:
+        return states
     # A read-committed fetch skips aborted batches, and leaves the unstable offsets pending.
     for headers in _batch_headers(run, client, pending, read_committed=True):
         states.update({position: "aborted" for position, header in headers.items() if header is None})

@@ -47,18 +47,21 @@ def read_selection(reader: Reader, positions: Sequence[tuple[int, int]]) -> Iter
         yield record
 
 
-def resend_commands(call: Call, topic: str, routes: Mapping[tuple[int, int], Route]) -> str:
+def resend_commands(
+    call: Call, topic: str, routes: Mapping[tuple[int, int], Route], *, uncommitted: bool
+) -> str:
     """Return a pipeline for each run of consecutive records with the same route."""
     positions: dict[Route, list[tuple[int, int]]] = {}
     for position, route in routes.items():
         positions.setdefault(route, []).append(position)
     lines = []
+    isolation = ["--no-read-committed"] if uncommitted else []
     for route, selected in positions.items():
         flags = [] if route.partition is None else ["-p", str(route.partition)]
         produce = call.command("topic produce", [route.topic], "-f", "json", *flags)
         for partition, run in offset_runs(selected, 1):
             consume = call.command(
-                "topic consume", [topic], "-p", str(partition), "-o", f"{run[0]}:{run[-1] + 1}"
+                "topic consume", [topic], "-p", str(partition), "-o", f"{run[0]}:{run[-1] + 1}", *isolation
             )
             lines.append(f"{consume} | jq -c 'del(.timestamp)' | {produce}")
     more = [f"# and {len(lines) - COMMANDS_MAX} more ranges"] if len(lines) > COMMANDS_MAX else []

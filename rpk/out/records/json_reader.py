@@ -147,6 +147,11 @@ def _finish(item: dict[str, object], record: InputRecord, timestamp: int | None)
 def from_envelope(item: dict[str, object]) -> InputRecord:
     """Convert an object printed by `rpk topic consume` to a record. Raises ValueError."""
     if not item.keys() <= ENVELOPE:
+        if item.get("transaction") in ("aborted", "open") and item.keys() - ENVELOPE == {"transaction"}:
+            raise ValueError(
+                f"the record was exported from an {item['transaction']} transaction, but its copy would be "
+                'committed; remove the record, or its field "transaction"'
+            )
         _check_names(item, ENVELOPE)
     if "value_size" in item and "value" not in item:
         raise ValueError("the record was printed with --meta-only and has no value to produce")

@@ -72,6 +72,11 @@ class Monitor:
         self._due_s = self._ticked_s + INTERVAL_S
         self._announced: set[str] = set()
 
+    @property
+    def blocker(self) -> str | None:
+        """The open transaction that the read is waiting for, if any."""
+        return min(self._last.blocked.values(), default=None) if self._last else None
+
     def poll(
         self, wanted: Callable[[], Mapping[TopicPartition, Wanted]], silent_s: float, *, confirms: bool
     ) -> Report | None:

@@ -77,7 +77,7 @@ def test_json_is_colored_folded_and_rendered_in_parts(screen, site):
     topic = create_topic(site.brokers, "folded")
     document = {"id": int(BIG), "items": list(range(3000)), "note": 'Привет": {', "paid": True}
     produce(site.brokers, topic, [json.dumps(document)], transaction="abort")
-    screen.open(f"topics/{topic}")
+    screen.open(f"topics/{topic}?uncommitted=true")
     expect(screen.column("Records", 6).locator(".badge")).to_have_text("aborted")
     screen.click("0", "link")
     screen.expect_text("transaction was aborted")

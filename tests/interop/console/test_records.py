@@ -62,7 +62,7 @@ def test_markers_and_aborted_records_neither_hide_nor_count_as_records(screen, s
     topic = create_topic(site.brokers, "transactions")
     produce(site.brokers, topic, [f"kept {at}" for at in range(60)], transaction="commit")
     produce(site.brokers, topic, ["aborted"] * 200, transaction="abort")
-    screen.open(f"topics/{topic}?committed=true")
+    screen.open(f"topics/{topic}")
     expect(screen.page.get_by_title("End minus start")).to_have_text("Records (at most)262")
     expect(screen.column("Records", 6)).to_have_text([f"kept {at}" for at in range(59, 9, -1)])
     screen.click("Load more")

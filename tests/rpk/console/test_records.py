@@ -16,7 +16,7 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from rpk.client.kafka.client import KafkaClient
 from rpk.config.run import Run
 from rpk.console.api import records as records_api
-from rpk.console.api.records import SearchParams, TailParams, search, tail
+from rpk.console.api.records import ExportParams, SearchParams, TailParams, export, search, tail
 from rpk.console.call import Call
 from rpk.console.records import search as search_module
 from rpk.console.records.reader import Reader
@@ -108,7 +108,7 @@ def test_records_of_aborted_and_open_transactions_are_marked(call, console, brok
             (each["value"]["text"], [name for name in ("aborted", "open") if each.get(name)]) for each in rows
         ]
 
-    filters = {"topic": topic, "text": "^[^x]", "regex": True}
+    filters = {"topic": topic, "text": "^[^x]", "regex": True, "uncommitted": True}
     rows = console.search(oldest=True, **filters)["records"]
     expected = [*[("aborted", ["aborted"])] * 2, ("committed", []), ("open", ["open"]), ("plain", [])]
     assert marks(rows) == expected
@@ -124,7 +124,68 @@ def test_records_of_aborted_and_open_transactions_are_marked(call, console, brok
     places = [(0, int(each["offset"])) for each in rows]
     with Reader(call.run, topic) as reader:
         assert reader.uncommitted(places) == {places[0], places[1], places[3]}
-    producer.abort_transaction(60)
+
+    committed = {**filters, "uncommitted": False}
+    page = console.search(**committed)
+    assert values(page) == ["committed"]
+    assert f"open in {topic}/0 since offset {places[3][1]}" in page["withheld"]
+    with closing(console.events("records.export", format="jsonl", **committed)) as events:
+        parts = [next(events)]
+        while not parts[-1]["blocker"]:
+            parts.append(next(events))
+        assert "unfinished" in parts[-1]["blocker"]
+        producer.abort_transaction(60)
+        text = "".join(each["text"] for each in [*parts, *events])
+    assert [json.loads(line)["value"] for line in text.splitlines()] == ["committed", "plain"]
+
+
+def test_no_event_of_a_search_has_an_unmarked_aborted_record(call, broker, monkeypatch):
+    monkeypatch.setattr(records_api, "REPORT_S", 0)
+    topic = create_topic(broker.bootstrap, "marked-at-once")
+    produce(broker.bootstrap, topic, [b"other"] * 500)
+    produce(broker.bootstrap, topic, [b"needle"], transaction="abort")
+    events = search(call, SearchParams(topic, text="needle", uncommitted=True))
+    marks = [each.get("aborted") for event in events if event for each in event["records"]]
+    assert len(marks) > 1
+    assert all(marks)
+
+
+@pytest.mark.parametrize(
+    ("change", "problem"), [("trim", "deleted before they were read"), ("recreate", "created again")]
+)
+def test_an_export_fails_if_its_records_disappear_midway(call, console, broker, change, problem):
+    topic = create_topic(broker.bootstrap, f"vanishing-{change}")
+    records = [b"x" * 100_000] * 150
+    produce(broker.bootstrap, topic, records)
+    with closing(export(call, ExportParams(topic=topic, format="jsonl"))) as events:
+        assert 0 < next(each for each in events if each["records"])["percent"] < 50
+        if change == "trim":
+            console.change("topic.empty", topic=topic)
+        else:
+            console.change("topic.delete", topic=topic)
+            produce(broker.bootstrap, create_topic(broker.bootstrap, topic), records)
+        with pytest.raises(RpkError, match=problem):
+            list(events)
+
+
+def test_requests_for_the_records_of_a_recreated_topic_are_refused(console, broker):
+    topic = create_topic(broker.bootstrap, "replaced")
+    produce(broker.bootstrap, topic, [b"old"] * 2)
+    page = console.search(topic=topic, limit=1)
+    shown = {"topic": topic, "topic_id": page["topic_id"]}
+    plan = console.plan("records.resend", **shown, to=topic, places=[[0, "0"]])
+    console.change("topic.delete", topic=topic)
+    produce(broker.bootstrap, create_topic(broker.bootstrap, topic), [b"new"] * 2)
+    for request in (
+        lambda: console.search(**shown, cursor=page["cursor"]),
+        lambda: console.query("record", **shown, partition=0, offset="0"),
+        lambda: console.plan(
+            "record.produce", topic=topic, original={**shown, "partition": 0, "offset": "0"}
+        ),
+        lambda: console.call("apply", plan=plan["id"]),
+    ):
+        with pytest.raises(Refused, match="TOPIC_RECREATED"):
+            request()
 
 
 @pytest.fixture
@@ -160,7 +221,7 @@ def test_a_window_that_grew_over_a_gap_is_abandoned_without_losing_records(
     assert window_sizes[2] < 100
 
 
-def test_a_reader_looks_up_the_leaders_once_for_its_own_requests(call, numbers, monkeypatch):
+def test_a_search_requests_metadata_only_at_its_start_and_end(call, numbers, monkeypatch):
     lookups, metadata = [], KafkaClient.metadata
 
     def counting(client, topics):
@@ -169,7 +230,7 @@ def test_a_reader_looks_up_the_leaders_once_for_its_own_requests(call, numbers, 
 
     monkeypatch.setattr(KafkaClient, "metadata", counting)
     *_, last = search(call, SearchParams(numbers, until=str(START_MS + 100)))
-    assert (len(last["records"]), lookups) == (50, [[numbers]])
+    assert (len(last["records"]), lookups) == (50, [[numbers]] * 2)
 
 
 def test_missing_topic_partition_or_offset_is_reported(console, numbers):

@@ -13,6 +13,14 @@ const UNREACHABLE = {
 export const sessionKey = saved("session");
 /** Counts the times that the token or login changed or was refused. */
 export const sessionChanges = store(0);
+/** The latest refusal of a request for records of a topic that has been recreated since they were shown. */
+export const recreation = store(/** @type {Problem | undefined} */ (undefined));
+
+/** @param {Problem} error */
+function noted(error) {
+  if (error.name === "TOPIC_RECREATED") recreation.set(error);
+  return error;
+}
 
 /** @param {string} key */
 export function adoptKey(key) {
@@ -39,7 +47,7 @@ async function send(path, body, signal) {
   if (response.ok) return response;
   if (response.status === 401 && path !== "session") sessionChanges.set(sessionChanges.get() + 1);
   const failure = await response.json().catch(() => null);
-  throw failure?.error ?? { ...UNREACHABLE, cause: `HTTP ${response.status}` };
+  throw noted(failure?.error ?? { ...UNREACHABLE, cause: `HTTP ${response.status}` });
 }
 
 /**
@@ -80,7 +88,7 @@ export async function* stream(name, params, signal) {
     for (const line of lines) {
       signal.throwIfAborted();
       const event = JSON.parse(line);
-      if (event.error) throw event.error;
+      if (event.error) throw noted(event.error);
       if (event.end) return;
       yield event;
     }

@@ -105,7 +105,12 @@ export function Produce({ topic, original, ...rest }) {
     key: data(values, "key", original?.key),
     value: data(values, "value", original?.value),
     headers: headersOf(form, original?.headers ?? []),
-    original: original && { topic, partition: original.partition, offset: original.offset },
+    original: original && {
+      topic,
+      partition: original.partition,
+      offset: original.offset,
+      topic_id: original.topic_id || null,
+    },
   });
   return html`<${Change} operation="record.produce" params=${params} ...${rest}>
     <${RecordFields} topic=${topic} original=${original} />
@@ -187,11 +192,12 @@ function HeaderRow({ id, name, encoding, text, onRemove }) {
   </div>`;
 }
 
-/** @param {{ topic: string, places: unknown[], disabled: boolean }} props */
-export function Resend({ topic, places, disabled }) {
+/** @param {{ topic: string, topicId: string | null, places: unknown[], disabled: boolean }} props */
+export function Resend({ topic, topicId, places, disabled }) {
   /** @param {Record<string, string>} values */
   const params = ({ to, by, uncommitted }) => ({
     topic,
+    topic_id: topicId,
     places,
     to: to.trim(),
     by_header: by === "header",

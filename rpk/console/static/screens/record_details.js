@@ -1,5 +1,5 @@
 // One whole record, in a panel beside the table.
-import { useLayoutEffect } from "preact/hooks";
+import { useLayoutEffect, useMemo } from "preact/hooks";
 import { useQuery } from "../lib/api.js";
 import { bytesOf, count, dateTime, hex, size } from "../lib/format.js";
 import { html } from "../lib/html.js";
@@ -22,7 +22,9 @@ const HEADER_COLUMNS = [
 /** @param {{ listing: RecordListing, position: string, order: string[], close: () => void }} props */
 export function RecordDetails({ listing, position, order, close }) {
   const [partition, offset = ""] = position.split(":");
-  const query = useQuery("record", { ...listing.source, partition: Number(partition), offset });
+  // A link opens the record before the table has an ID, whose arrival must not load the record again.
+  const topic_id = useMemo(() => listing.topicId.current, [position]);
+  const query = useQuery("record", { ...listing.source, topic_id, partition: Number(partition), offset });
   const content = loaded(query, (record) => html`<${Content} record=${record} listing=${listing} close=${close} />`);
   return html`<${Dialog} title="Partition ${partition}, offset ${offset}" kind="panel" onClose=${close}>
     <${Stepper} position=${position} order=${order} />

@@ -16,6 +16,7 @@ const SILENT_MS = 2000;
  * @property {number} undecoded
  * @property {string[]} [absent] The filter's fields that no record had.
  * @property {string[]} unavailable Errors from all pages, because a partition that the first page missed is never read.
+ * @property {string | null} [withheld] The records that the first page could not read because of an open transaction.
  * @property {number} read Records that were examined.
  * @property {bigint} offsets The number of offsets in the range of the whole search.
  * @property {Streams["records.search"]} [last]
@@ -43,7 +44,8 @@ export function useSearch(params) {
     let now = /** @type {SearchState} */ ({ ...state, status: "running", error: undefined });
     setState(now);
     try {
-      for await (const last of stream("records.search", { ...params, cursor: state.last?.cursor }, current.signal)) {
+      const position = { cursor: state.last?.cursor, topic_id: state.last?.topic_id || null };
+      for await (const last of stream("records.search", { ...params, ...position }, current.signal)) {
         const rows = [...state.rows, ...last.records].slice(-SEARCH_ROWS_MAX);
         now = {
           ...now,
@@ -53,6 +55,7 @@ export function useSearch(params) {
           undecoded: state.undecoded + last.undecoded,
           absent: last.absent_fields.filter((field) => state.absent?.includes(field) ?? true),
           unavailable: [...new Set([...state.unavailable, ...last.unavailable])],
+          withheld: state.last ? state.withheld : last.withheld,
           read: state.read + last.read,
           offsets: state.offsets || BigInt(last.offsets),
         };
@@ -88,6 +91,7 @@ export function useTail(params, isPaused) {
   const [state, setState] = useState({
     rows: /** @type {Row[]} */ ([]),
     matched: 0,
+    topicId: "",
     isConnected: false,
     unavailable: /** @type {string[]} */ ([]),
     error: /** @type {Problem | undefined} */ (undefined),
@@ -101,13 +105,14 @@ export function useTail(params, isPaused) {
       for await (const event of stream("records.tail", { ...params, ...position.current }, signal)) {
         const { cursor, topic_id } = event;
         const wasRecreated = topic_id !== (position.current.topic_id ?? topic_id);
-        position.current = { cursor, topic_id };
+        position.current = topic_id ? { cursor, topic_id } : { cursor };
         if (wasRecreated) setState((last) => ({ ...last, rows: [], matched: 0 }));
         setState(({ rows, matched }) => ({
           // Rows that were skipped must not look like a gap in the topic.
           rows:
             event.matched > event.records.length ? event.records : [...event.records, ...rows].slice(0, TAIL_ROWS_MAX),
           matched: matched + event.matched,
+          topicId: topic_id,
           isConnected: true,
           unavailable: event.unavailable,
           error: undefined,

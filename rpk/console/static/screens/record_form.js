@@ -30,7 +30,7 @@ const DECODERS = [
   ["uuid", "UUID"],
 ];
 /** The URL parameters of the controls that the Options button hides. */
-const OPTIONS = ["in", "until", "key", "value", "regex", "committed", "tombstones", "raw"];
+const OPTIONS = ["in", "until", "key", "value", "regex", "uncommitted", "tombstones", "raw"];
 /** The URL parameters of the controls that it also hides on a narrow screen. */
 const WIDE_OPTIONS = ["from", "partition", "where"];
 
@@ -62,13 +62,13 @@ function startPosition({ from, at }, view) {
 export function SearchForm({ topic, view, partitions, canDecode, onSearch }) {
   const [isExpanded, setExpanded] = useState(false);
   const onSubmit = submitted((values) => {
-    const { decode, until, regex, committed, tombstones, ...texts } = values;
+    const { decode, until, regex, uncommitted, tombstones, ...texts } = values;
     setQuery({
       ...texts,
       at: startPosition(values, view),
       until: until && milliseconds(until, view),
       regex: Boolean(regex),
-      committed: Boolean(committed),
+      uncommitted: Boolean(uncommitted),
       tombstones: Boolean(tombstones),
       raw: canDecode && !decode,
       record: null,
@@ -124,7 +124,7 @@ function Options({ topic, view, canDecode, isExpanded }) {
     <${DecoderField} label="Value decoder" name="value" value=${view.value ?? ""} subjects=${subjects} />
     <div class="options">
       ${flag("Regular expression", "regex")}
-      ${flag("Committed only", "committed")}
+      ${flag("Include aborted and uncommitted", "uncommitted")}
       ${flag("Tombstones only", "tombstones")}
       ${canDecode && flag("Decode with schemas", "decode", !view.raw)}
     </div>

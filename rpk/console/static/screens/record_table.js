@@ -1,12 +1,12 @@
 // Records as rows that can be sorted, selected, exported and resent.
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { asProblem, canceller, stream } from "../lib/api.js";
-import { count, dateTime, download, size } from "../lib/format.js";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { count, dateTime, size } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { setQuery, withQuery } from "../lib/route.js";
 import { table } from "../lib/table.js";
-import { Badge, Check, control, Failure } from "../lib/ui.js";
+import { Badge, Check, control } from "../lib/ui.js";
 import { Resend } from "./produce.js";
+import { ExportStatus, useExport } from "./record_export.js";
 
 /** The key column is as wide as the longest key, up to this length, and the value takes the rest. */
 const KEY_CHARS_MAX = 18;
@@ -66,53 +66,38 @@ function dataColumns({ isUtc, current }) {
   ];
 }
 
-/** @param {RecordSource} source */
-function useExport(source) {
-  const [running, setRunning] = useState("");
-  const [error, setError] = useState(/** @type {Problem | null} */ (null));
-  const { signal, stop } = useMemo(canceller, []);
-  useEffect(() => stop, []);
-  /**
-   * @param {string} format
-   * @param {(string | number)[][]} places
-   */
-  async function save(format, places) {
-    setRunning(format);
-    setError(null);
-    try {
-      const parts = [];
-      for await (const { text } of stream("records.export", { ...source, places, format }, signal)) parts.push(text);
-      download(`${source.topic}.${format}`, parts);
-    } catch (failure) {
-      setError(asProblem(failure));
-    }
-    setRunning("");
-  }
-  return { running, error, save };
-}
-
-/** @param {{ listing: RecordListing, rows: Row[], selected: Row[], exporter: ReturnType<typeof useExport> }} props */
-function Actions({ listing, rows, selected, exporter: { running, save } }) {
+/**
+ * @param {{ listing: RecordListing, rows: Row[], selected: Row[], search?: Params,
+ *   exporter: ReturnType<typeof useExport> }} props
+ */
+function Actions({ listing, rows, selected, search, exporter: { isRunning, save } }) {
   const places = (selected.length ? selected : rows).map((row) => [row.partition, row.offset]);
+  const topic_id = listing.topicId.current;
+  const isAll = search && !selected.length;
+  const request = { ...(isAll ? { ...search, oldest: undefined } : { ...listing.source, places }), topic_id };
+  const scope = isAll ? "all matching records" : `the ${selected.length ? "selected" : "shown"} records`;
   /**
    * @param {string} format
    * @param {string} name
    */
-  const exportButton = (format, name) => html`<button type="button" class="small" disabled=${Boolean(running)}
-    onClick=${() => save(format, places)}>${running === format ? "Exporting…" : `Export ${name}`}</button>`;
+  const exportButton = (format, name) => html`<button type="button" class="small" disabled=${isRunning}
+    title="Saves ${scope}" onClick=${() => save(format, request)}>Export ${name}</button>`;
   return html`<div class="actions end record-actions">
     ${selected.length > 0 && html`<span class="muted">${count(selected.length)} selected</span>`}
     <${Check} label="UTC" checked=${listing.isUtc}
       onChange=${() => setQuery({ utc: !listing.isUtc }, { replace: true })} />
-    <${Resend} topic=${listing.source.topic} places=${places} disabled=${!selected.length} />
+    <${Resend} topic=${listing.source.topic} topicId=${topic_id} places=${places} disabled=${!selected.length} />
     ${exportButton("jsonl", "JSON lines")} ${exportButton("csv", "CSV")}
   </div>`;
 }
 
-/** @param {{ listing: RecordListing, rows: Row[], status: Children, onSelect?: () => void }} props */
-export function RecordTable({ listing, rows, status, onSelect }) {
+/**
+ * Without a selection, an export has all matches of `search`, or in a live tail the rows.
+ * @param {{ listing: RecordListing, rows: Row[], status: Children, search?: Params, onSelect?: () => void }} props
+ */
+export function RecordTable({ listing, rows, status, search, onSelect }) {
   const [selection, setSelection] = useState(/** @type {Set<string>} */ (new Set()));
-  const exporter = useExport(listing.source);
+  const exporter = useExport(listing.source.topic);
   const container = useRef(/** @type {HTMLElement | null} */ (null));
   // The table keeps its sort order to itself, so the order is read from its rows.
   useLayoutEffect(() => {
@@ -149,11 +134,11 @@ export function RecordTable({ listing, rows, status, onSelect }) {
   const keyChars = Math.max(...rows.map(({ key }) => (key?.error ? Infinity : (key?.text.length ?? 0))));
   const widths = `--offset-digits: ${digits}; --key-chars: ${Math.min(keyChars, KEY_CHARS_MAX)}`;
   const actions = html`<${Actions} listing=${listing} rows=${rows} selected=${rows.filter(isSelected)}
-    exporter=${exporter} />`;
+    search=${search} exporter=${exporter} />`;
   const records = html`<div class="records" ref=${container} style=${widths}>
     ${table("Records", [pick, ...dataColumns(listing)], rows, positionOf)}
   </div>`;
   return html`<div class="toolbar">${status}${rows.length > 0 && actions}</div>
-    ${exporter.error && html`<${Failure} error=${exporter.error} />`}
+    <${ExportStatus} exporter=${exporter} />
     ${rows.length > 0 && records}`;
 }

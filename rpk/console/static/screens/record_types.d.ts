@@ -13,6 +13,8 @@ type RecordSource = { topic: string; decode: boolean; key_decoder: string; value
 /** How the table is shown. */
 interface RecordListing {
   source: RecordSource;
+  /** Holds the ID of the topic that the table's rows were read from. */
+  topicId: { current: string | null };
   isUtc: boolean;
   /** The `PARTITION:OFFSET` of the record that is open in the panel. */
   current?: string;

@@ -1,5 +1,6 @@
 // The records of a topic: the results of a search or the live tail, and the open record.
 import { useEffect, useRef, useState } from "preact/hooks";
+import { recreation } from "../lib/api.js";
 import { count, counted } from "../lib/format.js";
 import { html } from "../lib/html.js";
 import { route, setQuery } from "../lib/route.js";
@@ -17,7 +18,7 @@ function filterParams(view) {
     text: view.q ?? "",
     scope: view.in || "any",
     regex: Boolean(view.regex),
-    committed: Boolean(view.committed),
+    uncommitted: Boolean(view.uncommitted),
     where: view.where ?? "",
     tombstones: Boolean(view.tombstones),
   };
@@ -49,16 +50,32 @@ export function Records({ topic, partitions }) {
     setQuery({ record: null }, { replace: true });
     if (canGoBack) history.back();
   }
+  const topicId = useRef(/** @type {string | null} */ (null));
+  const [refusal, setRefusal] = useState(/** @type {Problem | undefined} */ (undefined));
+  const refused = recreation.use();
+  // The rows are those of a deleted topic: replace them, and close the dialogs that refer to them.
+  useEffect(() => {
+    if (!refused) return;
+    recreation.set(undefined);
+    setRefusal(refused);
+    setQuery({ record: null }, { replace: true });
+    setRuns((last) => last + 1);
+  }, [refused]);
+  function search() {
+    setRefusal(undefined);
+    setRuns(runs + 1);
+  }
   if (!available) return html`<${Loading} />`;
   const decode = available.registry && !view.raw;
   const source = { topic, decode, key_decoder: view.key || "auto", value_decoder: view.value || "auto" };
   /** @type {RecordListing} */
-  const listing = { source, isUtc: Boolean(view.utc), current: record, onOrder: setOrder };
+  const listing = { source, topicId, isUtc: Boolean(view.utc), current: record, onOrder: setOrder };
   const isLive = view.from === "live";
   const params = { ...source, ...filterParams(view), ...(isLive ? {} : rangeParams(view)) };
   const key = JSON.stringify([params, runs, isLive || changes]);
   return html`<${SearchForm} topic=${topic} view=${view} partitions=${partitions} canDecode=${available.registry}
-      onSearch=${() => setRuns(runs + 1)} />
+      onSearch=${search} />
+    ${refusal && html`<${Failure} error=${refusal} />`}
     <${isLive ? Tail : Results} key=${key} params=${params} listing=${listing} />
     ${record && html`<${RecordDetails} listing=${listing} position=${record} order=${order} close=${close} />`}`;
 }
@@ -101,6 +118,7 @@ function Results({ params, listing }) {
   const search = useSearch(params);
   const { rows, undecoded, unavailable, read, offsets, error, hasMore, more } = search;
   const isRunning = search.status === "running";
+  listing.topicId.current = search.last?.topic_id || null;
   // Opening the last record loads the next page, so that the panel can step into it.
   useEffect(() => {
     const last = rows.at(-1);
@@ -109,13 +127,14 @@ function Results({ params, listing }) {
   const isFiltered = Boolean(params.text || params.where || params.tombstones);
   const status = html`<${SearchStatus} search=${search} isFiltered=${isFiltered} />`;
   const warnings = unavailable.map((text) => `not read: ${text}`);
+  if (search.withheld) warnings.push(search.withheld);
   if (undecoded) warnings.push(`${counted(undecoded, "field")} could not be decoded, and the raw bytes were searched.`);
   if (read && !isRunning)
     warnings.push(...(search.absent ?? []).map((field) => `No record that was searched has ${field}.`));
   const content =
     rows.length || hasMore || error
-      ? html`<${RecordTable} listing=${listing} rows=${rows} status=${status} />`
-      : html`<${NoRecords} params=${params} read=${read} offsets=${offsets} />`;
+      ? html`<${RecordTable} listing=${listing} rows=${rows} status=${status} search=${params} />`
+      : html`<${NoRecords} params=${params} read=${read} offsets=${offsets} isWithheld=${Boolean(search.withheld)} />`;
   const pager = html`<div class="pager">
     <button type="button" disabled=${isRunning} onClick=${more}>Load more</button>
   </div>`;
@@ -125,15 +144,16 @@ function Results({ params, listing }) {
     ${rows.length > 0 && hasMore && pager}`;
 }
 
-/** @param {{ params: Params, read: number, offsets: bigint }} props */
-function NoRecords({ params, read, offsets }) {
+/** @param {{ params: Params, read: number, offsets: bigint, isWithheld: boolean }} props */
+function NoRecords({ params, read, offsets, isWithheld }) {
   if (read) return html`<${Empty} title="No records match">Searched all ${counted(read, "record")} in the range.<//>`;
+  if (isWithheld) return html`<${Empty} title="No committed records yet" />`;
+  if (params.until) return html`<${Empty} title="No records in this range">Change or clear Until in Options.<//>`;
   if (offsets) {
     return html`<${Empty} title="No records are left in this range">
       Its ${counted(offsets, "offset")} hold only transaction markers, aborted records or gaps left by compaction.
     <//>`;
   }
-  if (params.until) return html`<${Empty} title="No records in this range">Change or clear Until in Options.<//>`;
   if (params.offset || params.time) return html`<${Empty} title="No records from this position on" />`;
   return html`<${Empty} title="No records">Select Live tail to see records as they arrive.<//>`;
 }
@@ -149,13 +169,14 @@ function TailBadge({ isStopped, isConnected, error }) {
 function Tail({ params, listing }) {
   const [isPaused, setPaused] = useState(false);
   const isStopped = isPaused || Boolean(listing.current);
-  const { rows, matched, isConnected, unavailable, error } = useTail(params, isStopped);
+  const { rows, matched, topicId, isConnected, unavailable, error } = useTail(params, isStopped);
+  listing.topicId.current = topicId || null;
   const shown = matched > rows.length && `, showing the last ${count(rows.length)}`;
   const status = html`<${TailBadge} isStopped=${isStopped} isConnected=${isConnected} error=${error} />
     <button type="button" class="small" onClick=${() => setPaused(!isPaused)}>${isPaused ? "Resume" : "Pause"}</button>
     <span class="muted">${counted(matched, "new record")}${shown}</span>`;
   return html`${error && html`<${Failure} error=${error} />`}
     <${Warnings} texts=${unavailable.map((text) => `not followed: ${text}`)} />
-    <${RecordTable} listing=${listing} rows=${rows} status=${status} onSelect=${() => setPaused(true)} />
+    <${RecordTable} key=${topicId} listing=${listing} rows=${rows} status=${status} onSelect=${() => setPaused(true)} />
     ${!rows.length && isConnected && html`<${Empty} title="Waiting for new records" />`}`;
 }

@@ -42,6 +42,7 @@ interface Queries {
     partition: number;
     size: number;
     timestamp: string;
+    topic_id?: string;
     transaction_error: string | null;
     value: {
       base64: string;
@@ -89,8 +90,10 @@ interface Streams {
       } | null;
     }>;
     timed_out: boolean;
+    topic_id: string;
     unavailable: Array<string>;
     undecoded: number;
+    withheld: string | null;
   };
   "records.tail": {
     cursor: Record<string, string | null>;
@@ -120,6 +123,10 @@ interface Streams {
     unavailable: Array<string>;
   };
   "records.export": {
+    blocker: string | null;
+    percent: number;
+    records: number;
     text: string;
+    undecoded: number;
   };
 }
