@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from itertools import zip_longest
 from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Action, Comparison, SetChannels, SetNtuple
+from rpk.tune.facts.nic import hardware_below
 from rpk.tune.irq.masks import format_mask
 from rpk.tune.irq.modes import PlacementError, near_device
 from rpk.tune.irq.nic_queues import DRIVERS_WITH_CHANNELS, RSS_QUEUES_MAX, QueueIrqs, classify, spread
@@ -57,7 +59,7 @@ def plan(facts: HostFacts, parameters: Parameters) -> Proposal:
         irqs = queue_irqs(facts, nic, placement, parameters)
         # Ban only the IRQs that are placed here; irqbalance keeps the rest.
         ban += (*irqs.receive, *irqs.transmit, *irqs.idle)
-        settings += _interrupts(facts, nic, irqs, placement)
+        settings += _interrupts(facts, nic, placement, parameters)
         steering, uses_rfs = _receive(facts, nic, placement, parameters, queues)
         settings += steering
         settings += _transmit(facts, nic, placement, None if change is None else queues)
@@ -125,10 +127,30 @@ def queue_irqs(facts: HostFacts, nic: Nic, placement: Placement, parameters: Par
     )
 
 
-def _interrupts(facts: HostFacts, nic: Nic, irqs: QueueIrqs, placement: Placement) -> list[Setting]:
-    near = near_device(facts.cpu, placement.interrupts, nic.numa_node, len(irqs.receive))
-    pairs = spread(facts.cpu.tree, near, (irqs.receive, irqs.transmit, irqs.idle))
+def _interrupts(facts: HostFacts, nic: Nic, placement: Placement, parameters: Parameters) -> list[Setting]:
+    """Place the NIC's IRQs together with those of its bond's other ports, also if these are not selected.
+
+    The ports alternate, so each spans all the CPUs: in an active-backup bond, one carries all the traffic.
+    """
+    ports = {
+        name: queue_irqs(facts, facts.nics[name], placement, parameters) for name in _ports_with(facts, nic)
+    }
+    own = ports[nic.name]
+    near = near_device(facts.cpu, placement.interrupts, nic.numa_node, len(own.receive))
+    kinds = zip(*((each.receive, each.transmit, each.idle) for each in ports.values()), strict=True)
+    groups = [[irq for row in zip_longest(*kind) for irq in row if irq is not None] for kind in kinds]
+    pairs = [pair for pair in spread(facts.cpu.tree, near, groups) if pair[0] in nic.irqs]
     return affinity_settings(facts, pairs, f"{nic.name} interrupts, mode {placement.mode}")
+
+
+def _ports_with(facts: HostFacts, nic: Nic) -> list[str]:
+    """Return the NIC and the other ports of its bond that have their own IRQs on its NUMA node, by name."""
+    below = (hardware_below(facts.nics, upper) for upper in facts.nics)
+    others = (facts.nics[name] for ports in below if nic.name in ports for name in ports)
+    near = (
+        each for each in others if each.numa_node == nic.numa_node and set(each.irqs).isdisjoint(nic.irqs)
+    )
+    return sorted({nic.name, *(each.name for each in near)})
 
 
 def _receive(

@@ -114,6 +114,22 @@ def test_each_active_receive_queue_gets_its_own_core(tmp_path, driver, control, 
     assert f"/proc/irq/{other[0]}/smp_affinity" not in masks
 
 
+@pytest.mark.parametrize(("count", "expected"), [(2, [[0, 2], [1, 3]]), (4, [[0, 1, 2, 3], [4, 5, 6, 7]])])
+def test_the_ports_of_a_bond_get_different_cores_and_then_different_threads(tmp_path, count, expected):
+    fake_host = Machine(str(tmp_path), 8)
+    fake_host.topology([0b10001 << core for core in range(4)])
+    ports = {name: [fake_host.irq(f"ice-{name}-TxRx-{n}") for n in range(count)] for name in ("eth0", "eth1")}
+    for number, (name, irqs) in enumerate(ports.items()):
+        fake_host.nic(name, f"{PCI}/0000:00:04.{number}", "ice", irqs=irqs, rx=count, tx=count)
+    fake_host.file("/sys/class/net/bond0/bonding/slaves", "eth1 eth0")
+    kernel = fake_host.finish().kernel()
+    for selected in ("bond0",), ("eth1",):
+        masks = values(plan_of(kernel, ["net"], everything(mode="mq"), nics=selected), "smp_affinity")
+        for name, cpus in zip(ports, expected, strict=True):
+            planned = [masks.get(f"/proc/irq/{irq}/smp_affinity") for irq in ports[name]]
+            assert planned == [f"{1 << cpu:x}" if selected[0] in ("bond0", name) else None for cpu in cpus]
+
+
 @pytest.mark.parametrize(("driver", "channels"), [("mlx5_core", None), ("other", (4, 8))])
 def test_queue_directories_beyond_the_channel_count_are_not_queues(tmp_path, driver, channels):
     fake_host = Machine(str(tmp_path), 8)
