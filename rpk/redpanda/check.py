@@ -82,6 +82,7 @@ def check_rows(session: Session) -> list[Row]:
     from rpk.tune.checks.kernel import check_kernel
     from rpk.tune.checks.memory import check_memory
     from rpk.tune.checks.pending import Pending
+    from rpk.tune.checks.shards import check_shards
     from rpk.tune.checks.storage import check_storage, probe_data_directory
     from rpk.tune.checks.tuning import check_tuning
     from rpk.tune.host_plan import plan_for, with_unreadable
@@ -100,10 +101,12 @@ def check_rows(session: Session) -> list[Row]:
         for tuner in make_plan(facts, replace(parameters, enabled=frozenset(TUNERS)), disabled)
     ]
     pending = Pending(plan_for(session, sorted(parameters.enabled)), advice, session.intent.applied.tuners)
+    config = session.config if session.has_config_file else None
     return [
-        *check_config(session.config if session.has_config_file else None, session.config_path),
+        *check_config(config, session.config_path),
         *check_storage(facts, data, bundled_engine=parameters.bundled_engine),
         *check_memory(facts, parameters),
+        *check_shards(facts, parameters, config),
         *check_kernel(facts),
         *check_tuning(facts, pending, bundled_engine=parameters.bundled_engine),
     ]

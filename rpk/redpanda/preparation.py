@@ -32,10 +32,11 @@ class TunedSettings:
 def check_host(run: Run, session: Session) -> None:
     """Run the host checks and warn if any fail. Raises Unhealthy if a failed check is fatal."""
     from rpk.redpanda.check import check_rows
-    from rpk.tune.checks import config_file
+    from rpk.tune.checks import config_file, shards
 
     # The start has validated the file together with its flags, which a read-only file does not contain.
-    failed = [row for row in check_rows(session) if row.passed is False and row.name != config_file.NAME]
+    of_flags = (config_file.NAME, shards.NAME)
+    failed = [row for row in check_rows(session) if row.passed is False and row.name not in of_flags]
     fatal = [row for row in failed if row.severity == "fatal"]
     if fatal:
         raise Unhealthy(fatal[0].finding, cause=fatal[0].current, hint=fatal[0].fix)

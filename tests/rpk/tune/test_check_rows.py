@@ -73,6 +73,23 @@ def test_the_fstrim_timer_is_required_only_if_its_tuner_is_enabled(invoke, machi
 
 
 @pytest.mark.parametrize(
+    ("name", "text", "fails"),
+    [
+        ("bonded_mlx5", "rpk: {}", True),
+        ("bonded_mlx5", "rpk: {smp: 1}", False),
+        ("bonded_mlx5", "rpk: {additional_start_flags: [--smp=4]}", False),
+        ("bonded_mlx5", "rpk: {engine: redpanda}", False),
+        ("bonded_mlx5", "redpanda: {developer_mode: true}", False),
+        ("ec2_ena", "rpk: {}", False),
+    ],
+)
+def test_one_shard_by_default_fails_on_a_production_host_with_many_cores(invoke, machine, name, text, fails):
+    fake_host = machine(name)
+    fake_host.file("/etc/redpanda/redpanda.yaml", text)
+    assert ("shards" in failures(invoke, fake_host)) == fails
+
+
+@pytest.mark.parametrize(
     ("settings", "fails"), [("", False), ("smp: 2", False), ("smp: 3", True), ("engine: redpanda", True)]
 )
 def test_memory_is_counted_per_shard(invoke, machine, settings, fails):
