@@ -29,10 +29,6 @@ RESPONSE_S = 5.0
 HOST_FAMILIES = frozenset(
     {
         "redpanda_application_build",
-        "redpanda_cluster_brokers",
-        "redpanda_cluster_partitions",
-        "redpanda_cluster_topics",
-        "redpanda_cluster_unavailable_partitions",
         "redpanda_cluster_view_current",
         "redpanda_kafka_partitions",
         "redpanda_kafka_replicas",

@@ -208,18 +208,18 @@ async def _cluster(sources: MetricsSources) -> list[Family]:
     cluster = await sources.cluster()
     if cluster is None:
         return []
+    # As in Redpanda, one broker exports these, so that a dashboard can add up all brokers' series.
+    totals = [
+        single(f"redpanda_cluster_{name}", "gauge", f"{text} Only on the controller leader.", value)
+        for name, text, value in (
+            ("brokers", "Number of brokers in the cluster.", cluster.brokers),
+            ("topics", "Number of topics in the cluster.", cluster.topics),
+            ("partitions", "Number of partitions in the cluster.", cluster.partitions),
+            ("unavailable_partitions", "Partitions without a leader.", cluster.unavailable_partitions),
+        )
+    ]
     return [
-        single("redpanda_cluster_brokers", "gauge", "Number of brokers in the cluster.", cluster.brokers),
-        single("redpanda_cluster_topics", "gauge", "Number of topics in the cluster.", cluster.topics),
-        single(
-            "redpanda_cluster_partitions", "gauge", "Number of partitions in the cluster.", cluster.partitions
-        ),
-        single(
-            "redpanda_cluster_unavailable_partitions",
-            "gauge",
-            "Partitions without a leader that this broker knows of.",
-            cluster.unavailable_partitions,
-        ),
+        *(totals if cluster.leads_controller and cluster.is_current else ()),
         single(
             "redpanda_cluster_view_current",
             "gauge",

@@ -69,6 +69,7 @@ class ClusterSample(NamedTuple):
     moving_to_node: int = 0
     """Partitions whose ongoing reassignment adds a replica on this broker."""
     moving_from_node: int = 0
+    leads_controller: bool = True
     is_current: bool = True
     """False if this broker is fenced, or cut off from the controller leader or the majority."""
 

@@ -82,8 +82,16 @@ ALERTS = (
         f"{_BROKER} restarted {{{{ $value }}}} times in 30 minutes.",
     ),
     Alert(
+        "NoController",
+        # Only the controller leader exports the totals.
+        f"count by (job) (redpanda_cluster_view_current{{{JOB}}}) unless count by (job) (redpanda_cluster_brokers{{{JOB}}})",
+        "1m",
+        "critical",
+        "No broker leads the controller: most brokers are down or cannot reach each other.",
+    ),
+    Alert(
         "PartitionsWithoutLeader",
-        prefer_current("max by (job)", f"redpanda_cluster_unavailable_partitions{{{JOB}}}") + " > 0",
+        f"max by (job) (redpanda_cluster_unavailable_partitions{{{JOB}}}) > 0",
         "1m",
         "critical",
         "{{ $value }} partitions have no leader: they cannot be written or read.",

@@ -82,7 +82,10 @@ DASHBOARDS = {
             Panel(
                 "Leaderless partitions",
                 "short",
-                ((prefer_current("max", f"redpanda_cluster_unavailable_partitions{{{JOB}}}"), "partitions"),),
+                (
+                    (f"max(redpanda_cluster_unavailable_partitions{{{JOB}}})", "partitions"),
+                    (f"absent(redpanda_cluster_brokers{{{JOB}}})", "no controller, so unknown"),
+                ),
             ),
             Panel(
                 "Under-replicated replicas",

@@ -128,6 +128,7 @@ class Sampler:
             unavailable_partitions=unavailable,
             moving_to_node=moving_to_node,
             moving_from_node=moving_from_node,
+            leads_controller=controller.leading,
             # BEHIND ends within the grace period, and would only make the gauge flap.
             is_current=controller.standing in (Standing.CURRENT, Standing.BEHIND),
         )

@@ -14,7 +14,7 @@ from engine.metrics.host import HostMetrics
 async def healthy(_prefix):
     return [
         shard_status({0: True}),
-        single("redpanda_cluster_topics", "gauge", "Topics.", 4),
+        single("redpanda_kafka_partitions", "gauge", "Topics.", 4),
         single("redpanda_requests_total", "counter", "Requests.", 2),
     ]
 
@@ -47,7 +47,7 @@ def scrape(*samplers, bytes_max=2**20):
 
 def test_scrape_covers_live_shards_and_reports_dead_ones():
     assert scrape(healthy, healthy, None) == {
-        "redpanda_cluster_topics": [(None, 4)],
+        "redpanda_kafka_partitions": [(None, 4)],
         "redpanda_requests": [("0", 2), ("1", 2)],
         "redpanda_shard_up": [("0", 1), ("1", 1), ("2", 0)],
     }

@@ -93,15 +93,15 @@ def produce(producer, count=1):
     assert producer.flush(60) == 0
 
 
-@fires("ReplicasBehind", "LastingCondition", "PartitionsWithoutLeader")
+@fires("ReplicasBehind", "LastingCondition", "NoController")
 def test_network_partition(cluster, record):
     recording = record(*cluster.brokers)
     cluster.admin(f"{FAULTS}/partition", at=2, method="PUT", body={})
-    wait_until(lambda: recording.values(LEADERLESS) == [0, 0, 6] and sum(recording.values(BEHIND)[:2]) == 6)
+    wait_until(lambda: recording.values(LEADERLESS) == [0] and sum(recording.values(BEHIND)[:2]) == 6)
     recording.expect("ReplicasBehind", "LastingCondition")
     cluster.admin(f"{FAULTS}/partition", at=1, method="PUT", body={})
-    wait_until(lambda: recording.values(LEADERLESS) == [6, 6, 6])
-    recording.expect("ReplicasBehind", "LastingCondition", "PartitionsWithoutLeader")
+    wait_until(lambda: recording.values(LEADERLESS) == [])
+    recording.expect("ReplicasBehind", "LastingCondition", "NoController")
     for at in (1, 2):
         cluster.admin(f"{FAULTS}/partition", at=at, method="DELETE")
     wait_healthy(cluster)
@@ -109,19 +109,33 @@ def test_network_partition(cluster, record):
     recording.assert_cleared()
 
 
-@fires("BrokerDown", "ReplicasBehind", "PartitionsWithoutLeader")
+@fires("BrokerDown", "ReplicasBehind", "NoController")
 def test_killed_brokers(cluster, record):
     recording = record(*cluster.brokers)
     cluster.brokers[2].kill()
-    wait_until(lambda: sum(recording.values(BEHIND)) == 6 and recording.values(LEADERLESS) == [0, 0])
+    wait_until(lambda: sum(recording.values(BEHIND)) == 6 and recording.values(LEADERLESS) == [0])
     recording.expect("BrokerDown", "ReplicasBehind")
     cluster.brokers[1].kill()
-    wait_until(lambda: recording.values(LEADERLESS) == [6])
-    recording.expect("BrokerDown", "ReplicasBehind", "PartitionsWithoutLeader")
+    wait_until(lambda: recording.values(LEADERLESS) == [])
+    recording.expect("BrokerDown", "ReplicasBehind", "NoController")
     for broker in cluster.brokers[1:]:
         broker.start()
     wait_healthy(cluster)
     wait_until(lambda: not any(recording.values(BEHIND)))
+    recording.assert_cleared()
+
+
+@fires("PartitionsWithoutLeader")
+def test_killed_only_replica(cluster, record, rpk):
+    rpk(cluster.brokers[0], "topic", "create", "single", "-p", "3", "-r", "1")
+    wait_healthy(cluster)
+    recording = record(*cluster.brokers)
+    cluster.brokers[2].kill()
+    wait_until(lambda: recording.values(LEADERLESS) == [1] and sum(recording.values(BEHIND)) >= 6)
+    recording.expect("BrokerDown", "ReplicasBehind", "PartitionsWithoutLeader")
+    cluster.brokers[2].start()
+    wait_healthy(cluster)
+    wait_until(lambda: not any(recording.values(BEHIND) + recording.values(LEADERLESS)))
     recording.assert_cleared()
 
 

@@ -65,13 +65,13 @@ CASES = [
         instance="a",
     ),
     case(
+        "NoController",
+        {f"redpanda_cluster_view_current{{{A}}}": "0x200"},
+        "No broker leads the controller: most brokers are down or cannot reach each other.",
+    ),
+    case(
         "PartitionsWithoutLeader",
-        {
-            f"redpanda_cluster_unavailable_partitions{{{A}}}": "0x200",
-            'redpanda_cluster_unavailable_partitions{job="redpanda",instance="b"}': "2x200",
-            f"redpanda_cluster_unavailable_partitions{{{ISOLATED}}}": "9x200",
-            f"redpanda_cluster_view_current{{{ISOLATED}}}": "0x200",
-        },
+        {f"redpanda_cluster_unavailable_partitions{{{A}}}": "2x200"},
         "2 partitions have no leader: they cannot be written or read.",
     ),
     case(
@@ -263,18 +263,21 @@ def test_brokers_export_the_used_metrics_and_reflect_a_lost_broker(tmp_path):
         served = cluster.metric(0, 'redpanda_rpc_request_latency_seconds_count{redpanda_server="internal"}')
         assert served >= received > 0
         cluster.wait(lambda: cluster.metric(0, "redpanda_cluster_view_current") == 1, "a majority remains")
+        cluster.wait(lambda: broker_totals(cluster, 0, 1) == [3], "only the controller leader has the totals")
         cluster.rpk("container", "kill", "1")
         cluster.wait(lambda: cluster.metric(0, "redpanda_cluster_view_current") == 0, "the majority is lost")
-        cluster.wait(
-            lambda: (
-                cluster.metric(0, "redpanda_cluster_unavailable_partitions")
-                == cluster.metric(0, "redpanda_cluster_partitions")
-            ),
-            "no partition has a leader",
-        )
+        assert broker_totals(cluster, 0) == []
         cluster.wait(lambda: under_replicated_count(cluster, 0) == 12, "six partitions miss two replicas")
     finally:
         cluster.purge()
+
+
+def broker_totals(cluster, *node_ids):
+    values = []
+    for node in node_ids:
+        with urllib.request.urlopen(f"http://{cluster.admin(node)}/public_metrics", timeout=10) as response:
+            values += re.findall(r"^redpanda_cluster_brokers\S* (\d+)", response.read().decode(), re.M)
+    return list(map(int, values))
 
 
 def under_replicated_count(cluster, *node_ids):
