@@ -262,7 +262,7 @@ class ClusterConfig:
         self.version = version
 
     def set_hosts(self, hosts: int) -> None:
-        """Set the number of hosts that can take replicas, on which the default replication factor depends."""
+        """Set the number of the cluster's hosts, on which the default replication factor depends."""
         self._hosts = hosts
         default = SAFE_REPLICATIONS if hosts >= SAFE_REPLICATIONS else 1
         self._values[DEFAULT_REPLICATIONS] = self.overrides.get(DEFAULT_REPLICATIONS, default)

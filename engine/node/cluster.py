@@ -39,7 +39,7 @@ from engine.controller.peers.unsafe_recovery import UnsafeRecovery
 from engine.controller.queries import PeerStatus
 from engine.controller.remote import RemoteController
 from engine.controller.runtime import Controller
-from engine.controller.tables.brokers import BrokerRegistered, BrokerRemoved, BrokerStateSet, count_hosts
+from engine.controller.tables.brokers import BrokerRegistered, BrokerRemoved, count_hosts
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.records import Record
 from engine.controller.tables.snapshot import SnapshotPart
@@ -544,8 +544,6 @@ class Cluster:
         return Room(brokers[node].host_key, report.room_bytes // leaders)
 
     def _on_records(self, records: Sequence[Record]) -> None:
-        if any(isinstance(record, BrokerStateSet) for record in records):
-            self._count_hosts()
         if any(isinstance(record, (BrokerRegistered, BrokerRemoved, SnapshotPart)) for record in records):
             self._count_hosts()
             self._tasks.spawn(self._addresses.brokers_changed())
@@ -553,14 +551,10 @@ class Cluster:
             self._addresses.save()
 
     def _count_hosts(self) -> None:
-        """Count the hosts that can take replicas, for the default replication factor.
-
-        Hosts that are down and unregistered bootstrap brokers count, so that neither an outage nor a start lowers it.
-        """
+        """Count registered hosts and unregistered bootstrap brokers, so that the first topics get the full replication factor."""
         brokers = self.controller.state.brokers
         expected = set(self._discovered.membership.founders).difference(brokers.by_id, brokers.removed)
-        staying = (broker for broker in brokers.by_id.values() if not broker.draining)
-        self._local.cluster_config.set_hosts(count_hosts(staying) + len(expected))
+        self._local.cluster_config.set_hosts(count_hosts(brokers.by_id.values()) + len(expected))
 
     # ---- stopping
 
