@@ -69,7 +69,8 @@ class Plans:
                 hint="if you chose Apply before, check whether the change was made; otherwise review it again",
                 name="PLAN_EXPIRED",
             )
-        return await asyncio.shield(started.result)
+        await asyncio.wait([started.result])  # a canceled request must not cancel the change
+        return started.result.result()
 
     def _keep(self, plan_id: str, started: _Started) -> None:
         if len(self._started) >= RESULTS_MAX:
