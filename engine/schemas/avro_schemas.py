@@ -12,11 +12,11 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, partial
 from typing import Any
 
-from avro.compatibility import ReaderWriterCompatibilityChecker, SchemaCompatibilityType
 from avro.errors import AvroException
 from avro.name import Names
 from avro.schema import RecordSchema, Schema, make_avsc_object
 
+from engine.schemas.avro_rules import incompatibilities
 from engine.schemas.json_text import compact, read_json
 from engine.schemas.loaded import SchemaCache
 from engine.schemas.source import Incompatibility, InvalidSchema, Parsed, Source
@@ -34,13 +34,6 @@ _RESERVED = frozenset(
 )
 """Attributes that the specification defines; Java's library drops them from types to which they do not apply."""
 _INT, _LONG = 2**31, 2**63
-_MESSAGE_TEMPLATES = {
-    "READER_FIELD_MISSING_DEFAULT_VALUE": "the field {} has no default value, and data of the other schema lacks it",
-    "MISSING_ENUM_SYMBOLS": "the enum lacks {}, and has no default",
-    "NAME_MISMATCH": "the name changed: {}",
-    "FIXED_SIZE_MISMATCH": "the size changed: {}",
-}
-"""Message templates that expand the `avro` package's terse descriptions of incompatibilities."""
 
 
 def parse(source: Source, *, normalize: bool = False) -> Parsed:
@@ -75,14 +68,7 @@ def lenient_canonical_text(source: Source) -> str:
 
 def find_incompatibilities(reader: Source, writer: Source) -> list[Incompatibility]:
     """Return the reasons why `reader` cannot read data written with `writer`; empty if it can."""
-    checker = ReaderWriterCompatibilityChecker()
-    result = checker.get_compatibility(_loaded(reader), _loaded(writer))
-    if result.compatibility is not SchemaCompatibilityType.incompatible:
-        return []
-    kinds = ", ".join(dict.fromkeys(each.value.upper() for each in result.incompatibilities))
-    where = ", ".join(sorted(result.locations))
-    text = _MESSAGE_TEMPLATES.get(kinds, "{}")
-    return [Incompatibility(kinds, where, text.format(message)) for message in sorted(result.messages)]
+    return incompatibilities(_loaded(reader), _loaded(writer))
 
 
 def read(text: str) -> object:

@@ -131,15 +131,14 @@ class _Comparison:
                         "REQUIRED_FIELD_REMOVED", where, f"the required field {old.field.name} was removed"
                     )
             else:
-                yield from self._fields(new, old, where)
+                yield from self._fields(new, old, where, old.field.name)
         for number, new in reader.fields.items():
             if number not in writer.fields and new.label == _FIELD.LABEL_REQUIRED:
                 text = f"the required field {new.field.name} is new"
                 yield Incompatibility("REQUIRED_FIELD_ADDED", f"{path}/{number}", text)
         yield from _oneofs(reader, writer, path)
 
-    def _fields(self, new: _Member, old: _Member, where: str) -> Iterator[Incompatibility]:
-        name = old.field.name
+    def _fields(self, new: _Member, old: _Member, where: str, name: str) -> Iterator[Incompatibility]:
         new_map, old_map = self._entry(self._reader, new), self._entry(self._writer, old)
         if (new_map is None) is not (old_map is None):
             yield Incompatibility(
@@ -147,7 +146,8 @@ class _Comparison:
             )
         elif new_map is not None and old_map is not None:
             for number in (1, 2):
-                yield from self._fields(new_map.fields[number], old_map.fields[number], where)
+                part = old_map.fields[number]
+                yield from self._fields(new_map.fields[number], part, where, f"{name}.{part.field.name}")
         elif _is_message(new) is not _is_message(old):
             yield Incompatibility(
                 "FIELD_KIND_CHANGED", where, f"the field {name} is a message in one of the schemas only"
@@ -173,7 +173,7 @@ class _Comparison:
             and _GROUP.get(old.field.type) != _TEXT
         ):
             yield Incompatibility(
-                "FIELD_NUMERIC_LABEL_CHANGED", where, f"the label of the number {name} changed"
+                "FIELD_NUMERIC_LABEL_CHANGED", where, f"the label of the numeric field {name} changed"
             )
 
     @staticmethod

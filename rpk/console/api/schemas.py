@@ -25,6 +25,7 @@ _FILES = {"AVRO": "schema.avsc", "PROTOBUF": "schema.proto", "JSON": "schema.jso
 _DESCRIPTION = re.compile(
     r"""description: ?['"](.*?)['"](?:, ?path:'(.*)'|, ?additionalInfo:.*)?'?}$""", re.DOTALL
 )
+_PROPERTY = re.compile(r"/properties/([^/]+)")
 _OLD_VERSION = re.compile(r"{oldSchemaVersion: ?(\d+)}")
 _LEVEL = re.compile(r"{.*compatibility: ?'(\w+)'}")
 
@@ -166,7 +167,7 @@ def readable_reasons(messages: Sequence[str]) -> list[str]:
             continue  # Confluent's registry appends the whole earlier schema
         if match := _DESCRIPTION.search(message):
             text, path = match.groups()
-            reasons.append(f"{text} (at {path})" if path and path not in text else text)
+            reasons.append(_located(text, path or ""))
         elif match := _OLD_VERSION.fullmatch(message):
             reasons.append(f"it was compared with version {match[1]}")
         elif match := _LEVEL.fullmatch(message):
@@ -174,6 +175,14 @@ def readable_reasons(messages: Sequence[str]) -> list[str]:
         else:
             reasons.append(message)
     return reasons
+
+
+def _located(text: str, path: str) -> str:
+    """Add a problem's path, with the name of its field if the path of a JSON Schema has one."""
+    if not path or path in text:
+        return text
+    field = ".".join(_PROPERTY.findall(path))
+    return f"{f'in the field {field}, ' if field else ''}{text} (at {path})"
 
 
 def _require_mode(client: registry.RegistryClient, name: str, *refusing: str) -> None:
@@ -198,7 +207,7 @@ def register(call: Call, params: SchemaParams) -> Plan:
         _require_mode(client, name, "READONLY", "IMPORT")
         status, messages = compatibility(client, name, body)
         if status in ("incompatible", "invalid"):
-            raise OperationFailed(f"the schema is {status}", cause="; ".join(readable_reasons(messages)))
+            raise OperationFailed(f"the schema is {status}", cause="\n".join(readable_reasons(messages)))
         try:
             existing = client.lookup(name, body)["version"]
         except NotFound:

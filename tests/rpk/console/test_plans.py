@@ -206,6 +206,7 @@ def test_compatibility_messages_become_sentences():
     messages = [
         "{errorType:'TYPE_MISMATCH', description:'int cannot read 'a'', path:'/fields/0'}",
         "{errorType:'NAME_MISMATCH', description:'The name has changed (path '/name')', additionalInfo:'expected: A'}",
+        "{errorType:'TYPE_NARROWED', description:'numbers must be integers', path:'#/properties/a/properties/b'}",
         "{oldSchemaVersion: 3}",
         '{oldSchema: \'{"description":"x"}\'}',
         "{validateFields: 'false', compatibility: 'BACKWARD'}",
@@ -214,6 +215,7 @@ def test_compatibility_messages_become_sentences():
     assert readable_reasons(messages) == [
         "int cannot read 'a' (at /fields/0)",
         "The name has changed (path '/name')",
+        "in the field a.b, numbers must be integers (at #/properties/a/properties/b)",
         "it was compared with version 3",
         "the compatibility level is BACKWARD",
         "anything else",

@@ -50,10 +50,11 @@ export function Loading({ text = "Loading…" }) {
 
 /** @param {{ error: Problem, retry?: () => void, stale?: boolean }} props */
 export function Failure({ error, retry, stale }) {
+  const causes = error.cause ? String(error.cause).split("\n") : [];
   return html`<div class="callout bad" role="alert">
     <div>
       <p class="lead">${sentence(error.message)}</p>
-      ${error.cause && html`<p>${sentence(String(error.cause))}</p>`}
+      ${causes.map((cause) => html`<p>${sentence(cause)}</p>`)}
       ${error.hint && html`<p class="muted">${sentence(error.hint)}</p>`}
       ${stale && html`<p class="muted">The data below is from the last successful request.</p>`}
     </div>
