@@ -54,9 +54,12 @@ class Kind:
     is_about_broker: bool = False
     """Whether the subject is a node id."""
 
-    def report(self, subject: str, cause: str, *, fix: str | None = None) -> None:
-        """Record an occurrence. `subject` is empty for the whole broker; `cause` must not contain secrets."""
-        TABLE.report(self, subject, cause, fix)
+    def report(self, subject: str, cause: str, *, fix: str | None = None, group: str = "") -> None:
+        """Record an occurrence. `subject` is empty for the whole broker; `cause` must not contain secrets.
+
+        `group` is the consumer group that was refused, if the subject does not name it.
+        """
+        TABLE.report(self, subject, cause, fix, group)
 
     def clear(self, subject: str | None = None) -> None:
         """End the condition for `subject`, or for all subjects. It costs two lookups if there is none."""
@@ -75,6 +78,7 @@ class Condition(NamedTuple):
     idle_s: float
     """The time since the last report."""
     occurrences: int
+    group: str = ""
 
 
 @dataclass(slots=True)
@@ -84,6 +88,7 @@ class _Entry:
     last_s: float
     cause: str = ""
     fix: str | None = None
+    group: str = ""
     occurrences: int = 0
     logged_s: float | None = None
 
@@ -106,6 +111,7 @@ class _Entry:
             age_s=now - self.first_s,
             idle_s=now - self.last_s,
             occurrences=self.occurrences,
+            group=self.group,
         )
 
 
@@ -119,7 +125,7 @@ class ConditionTable:
         self._lock = threading.RLock()
         self._kinds: dict[str, dict[str, _Entry]] = {}
 
-    def report(self, kind: Kind, subject: str, cause: str, fix: str | None = None) -> None:
+    def report(self, kind: Kind, subject: str, cause: str, fix: str | None = None, group: str = "") -> None:
         """Record an occurrence, and log an active condition at most every `LOG_AGAIN_S` unless its fix changes."""
         now, subject = self._monotonic(), subject[:TEXT_CHARS_MAX]
         with self._lock:
@@ -135,6 +141,7 @@ class ConditionTable:
                 fix = None  # a command that is cut short could name another resource
             is_due = entry.logged_s is None or now - entry.logged_s >= LOG_AGAIN_S or fix != entry.fix
             entry.last_s, entry.cause, entry.fix = now, cause[:TEXT_CHARS_MAX], fix
+            entry.group = group[:TEXT_CHARS_MAX]
             entry.occurrences += 1
             if not (is_due and entry.is_active(now)):
                 return

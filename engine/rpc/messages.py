@@ -457,6 +457,8 @@ class ActiveCondition(Struct, frozen=True):
     explains: list[str]
     subject_node: int | None = None
     """The broker that the subject names, or -1. Earlier releases do not send it."""
+    group: str = ""
+    """The consumer group that was refused last, if the subject does not name it."""
 
 
 class ConfigChange(Struct, frozen=True):

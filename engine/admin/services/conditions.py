@@ -122,6 +122,7 @@ def describe(condition: conditions.Condition, overrides: object) -> ActiveCondit
         count=1 if is_state else condition.occurrences,
         explains=list(kind.explains),
         subject_node=int(condition.subject) if kind.is_about_broker and condition.subject.isdecimal() else -1,
+        group=condition.group,
     )
 
 

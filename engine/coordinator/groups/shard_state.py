@@ -160,7 +160,9 @@ class ShardState:
             group = self.groups[group_id] = Group(group_id, self.now_ms())
         if group is None:
             TOO_MANY_GROUPS.report(
-                "", f"an offsets partition has reached its limit of {self.config.groups_max} groups"
+                "",
+                f"an offsets partition has reached its limit of {self.config.groups_max} groups",
+                group=group_id,
             )
         return group
 

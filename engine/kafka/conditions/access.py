@@ -3,6 +3,7 @@
 import shlex
 
 from engine.kafka.conditions.rejection import NAME_CHARS_MAX, list_argument, rejection
+from engine.model.placeholder_group import PLACEHOLDER_GROUP
 from engine.model.topic_name import CONSUMER_OFFSETS
 from engine.security.acls import Acl, Operation, Resource
 
@@ -51,6 +52,9 @@ def denied(
     """Report a recurring denial. `deny` is the ACL that denies the request, or None if no ACL matches."""
     if operation is Operation.DESCRIBE and resource_type is Resource.TOPIC and name == CONSUMER_OFFSETS:
         return  # tools such as rpk group why try this, and continue without the result
+    group = name if resource_type is Resource.GROUP else ""
+    if operation is Operation.DESCRIBE and group == PLACEHOLDER_GROUP:
+        return
     resource = flag = resource_type.name.lower().replace("_", "-")
     if resource_type is not Resource.CLUSTER:
         resource, flag = f"{resource} {name[:300]}", f"{flag} {list_argument(name)}"
@@ -61,7 +65,7 @@ def denied(
         if deny.principal.startswith("RedpandaRole:"):
             fix = "find the role's DENY ACL with rpk security acl list"
         cause = f"{client}: a DENY ACL for {deny.principal} matches, which overrides any ALLOW"
-        DENIED.report(subject, cause, fix=f"{fix}, and remove it with rpk security acl delete")
+        DENIED.report(subject, cause, fix=f"{fix}, and remove it with rpk security acl delete", group=group)
         return
     if name == "*":  # as an ACL's name it would match every resource
         DENIED.report(subject, f"{client}: no ACL allows it", fix="correct the name in the client")
@@ -78,6 +82,7 @@ def denied(
         subject,
         f"{client}: no ACL allows it for this user and address",
         fix=f"if the access is intended: {command}{alternative}",
+        group=group,
     )
 
 

@@ -16,6 +16,7 @@ import confluent_kafka
 from confluent_kafka import KafkaError, KafkaException, Message
 from confluent_kafka import TopicPartition as LibraryPartition
 
+from engine.model.placeholder_group import PLACEHOLDER_GROUP
 from rpk.client.kafka.errors import RequiredAcls
 from rpk.client.kafka.model import LATEST
 from rpk.client.records import codes
@@ -86,7 +87,7 @@ class RecordConsumer(Source):
         self._rebalanced = False
         self._expiry = ExpiryWatch(run.settings.sasl)
         self._config = librdkafka_settings(run.settings) | {
-            "group.id": options.group or "rpk-without-a-group",
+            "group.id": options.group or PLACEHOLDER_GROUP,
             "enable.auto.commit": False,
             "enable.auto.offset.store": False,
             "enable.partition.eof": True,

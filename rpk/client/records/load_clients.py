@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
+from engine.model.placeholder_group import PLACEHOLDER_GROUP
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.errors import RequiredAcls
 from rpk.client.records import codes
@@ -75,7 +76,7 @@ class LoadClients:
         self._consumer = Consumer(
             self._common
             | {
-                "group.id": "rpk-without-a-group",
+                "group.id": PLACEHOLDER_GROUP,
                 "enable.auto.commit": False,
                 "enable.auto.offset.store": False,
                 "auto.offset.reset": "earliest",

@@ -6,6 +6,7 @@ import os
 import time
 from typing import TYPE_CHECKING
 
+from engine.model.placeholder_group import PLACEHOLDER_GROUP
 from rpk.client.records.librdkafka import software
 from rpk.out.errors import TransientError
 
@@ -92,7 +93,7 @@ def round_trip(
         seconds = time.monotonic() - started
         step = "the acknowledged record could not be fetched"
         consumer = Consumer(
-            {**common, "group.id": topic, "enable.auto.commit": False, "fetch.wait.max.ms": 10}
+            {**common, "group.id": PLACEHOLDER_GROUP, "enable.auto.commit": False, "fetch.wait.max.ms": 10}
         )
         consumer.assign([TopicPartition(topic, partition, offset) for partition, offset in acked.items()])
         missing = set(acked)
