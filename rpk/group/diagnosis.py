@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
+from rpk.client.conditions import rough_duration
 from rpk.client.kafka.open_transactions import find_open
 from rpk.group import lag_causes
 from rpk.group.history import RESTARTING, GroupHistory, Recorded, Throttling
@@ -74,7 +75,7 @@ def diagnose(run: Run, client: KafkaClient, name: str, seconds: float) -> tuple[
         # The group may be idle after all, so a short --timeout shortens the sample instead of failing.
         sampler.watch(groups, min(seconds, run.timeout_s(2 * seconds) / 2), lambda _: True)
     if name in sampler.group_errors:
-        raise _with_refusal(run, name, sampler.group_errors[name])
+        raise with_refusal(run, name, sampler.group_errors[name])
     (group,) = groups
     if group.seconds:
         # Members that have only just started have had no time to commit.
@@ -94,27 +95,23 @@ def diagnose(run: Run, client: KafkaClient, name: str, seconds: float) -> tuple[
         group.blockers = find_open(client, blocked).blocking
         if members := group.last.members:
             group.throttling = throttling(run, client, members)
-    # A group whose members keep up needs no Admin API, which Apache Kafka lacks.
-    was_empty = not all(each.members for each in group.samples)
-    if was_empty and group.seconds:  # a restart loop changes the verdict, unlike a refusal
-        group.recorded = _recorded(run, name, ADMIN_SECONDS_MAX)
-    elif was_empty or causes(group):
-        group.recorded = _recorded(run, name, REFUSALS_SECONDS_MAX)
+    # Even a group whose members keep up may be refusing others. A restart loop changes the verdict, unlike a refusal.
+    may_restart = group.seconds and not all(each.members for each in group.samples)
+    group.recorded = _recorded(run, name, ADMIN_SECONDS_MAX if may_restart else REFUSALS_SECONDS_MAX)
     return group, causes(group)
 
 
-def _with_refusal(run: Run, name: str, error: RpkError) -> RpkError:
+def with_refusal(run: Run, name: str, error: RpkError) -> RpkError:
     """Explain a group that does not exist, if the brokers have refused its consumers."""
     if not isinstance(error, NotFound):
         return error
     if refused := lag_causes.refusals(_recorded(run, name, REFUSALS_SECONDS_MAX)):
-        cause, hint = (
-            f"{error.cause} The brokers have refused its consumers: {refused[0].evidence}",
-            refused[0].fix,
+        message = f"group {name} does not exist, and the brokers have refused its consumers"
+        return NotFound(
+            message, cause=refused[0].evidence, hint=refused[0].fix, name=error.name, code=error.code
         )
-    else:
-        cause, hint = error.cause or "", f"{error.hint}; if its consumers are running, {_DOCTOR_HINT}"
-    return NotFound(error.message, cause=cause, hint=hint, name=error.name, code=error.code)
+    hint = f"{error.hint}; if its consumers are running, {_DOCTOR_HINT}"
+    return NotFound(error.message, cause=error.cause or "", hint=hint, name=error.name, code=error.code)
 
 
 def _is_abandoned(run: Run, client: KafkaClient, group: GroupHistory, seconds: float) -> bool:
@@ -146,11 +143,30 @@ def causes(group: GroupHistory) -> list[Cause]:
     return sorted(found, key=lambda each: each.severity != FATAL)
 
 
+def refusals(group: GroupHistory) -> list[Cause]:
+    """Return the recorded refusals of the group's consumers, whether or not they explain any lag."""
+    return [
+        Cause(each.kind, WARNING, each.summary[0].upper() + each.summary[1:], each.cause, each.fix)
+        for each in lag_causes.refusals(group.recorded)
+    ]
+
+
+def catch_up(group: GroupHistory) -> str:
+    """Describe how long the group needs to clear its backlog; empty if it has none, or it does not shrink."""
+    if not (seconds := group.catch_up_s):
+        return ""
+    return f"At the sampled rates, it catches up in about {rough_duration(round(seconds))}."
+
+
 def healthy_summary(group: GroupHistory) -> str:
     """Describe a group for which `diagnose` found no cause."""
     if group.lag:
         written, read = group.rates
-        text = f"The group is keeping up: {written:.0f} records written and {read:.0f} committed per second."
+        estimate = catch_up(group)
+        text = (
+            f"The group is {'catching' if estimate else 'keeping'} up: "
+            f"{written:.0f} records written and {read:.0f} committed per second. {estimate}"
+        ).rstrip()
         if group.self_assigned:
             text += " Its consumers assign their own partitions and commit without joining."
     elif group.is_unknown and group.last.members:
@@ -163,8 +179,7 @@ def healthy_summary(group: GroupHistory) -> str:
             )
         if not group.last.committed:
             text += " The group has no committed offsets."
-    refused = (f"However, {each.evidence}; {each.fix}." for each in lag_causes.refusals(group.recorded))
-    return "\n".join([" ".join([text, *_outside_log(group)]), *refused])
+    return " ".join([text, *_outside_log(group)])
 
 
 def _outside_log(group: GroupHistory) -> Iterator[str]:

@@ -186,6 +186,26 @@ class GroupHistory:
         return written / self.seconds, read / self.seconds
 
     @property
+    def catch_up_s(self) -> float | None:
+        """The time until the last consumer has cleared its backlog; None if one of the backlogs does not shrink.
+
+        Records that arrived during the sample are no backlog.
+        """
+        if self.blockers:
+            return None
+        owners = self.last.owners
+        backlogs: dict[str, list[TopicPartition]] = {}
+        for key in self.behind(self.overdue):
+            backlogs.setdefault(owners[key].member_id if key in owners else str(key), []).append(key)
+        longest_s = 0.0
+        for keys in backlogs.values():
+            gain = sum(self.read(key) - self.written(key) for key in keys)
+            if gain <= 0:
+                return None
+            longest_s = max(longest_s, sum(map(self.lag_in, keys)) * self.seconds / gain)
+        return longest_s
+
+    @property
     def advanced(self) -> set[TopicPartition]:
         """The partitions whose committed offset grew, or was committed for the first time."""
         return {

@@ -72,6 +72,8 @@ _ABSENT = frozenset({Kind.NO_MEMBERS})
 UNCOMMITTED = frozenset({Kind.NO_COMMITS, Kind.SOME_CONSUMERS_STOPPED, Kind.STUCK_PARTITION})
 _UNSTABLE = frozenset({Kind.RESTART_LOOP, Kind.REBALANCING, Kind.UNFINISHED_REBALANCE})
 _REFUSALS: dict[str, frozenset[Kind]] = {
+    "acl_denied": _ABSENT,
+    "too_many_groups": _ABSENT,
     "session_timeout_rejected": _ABSENT,
     "incompatible_group_protocol": _ABSENT,
     "group_full": frozenset(),

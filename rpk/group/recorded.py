@@ -17,8 +17,8 @@ def recorded_by_group(conditions: Iterable[Json]) -> dict[str, list[Recorded]]:
     """Return the active conditions of each group, causes before their effects."""
     listed: dict[str, list[Json]] = {}
     for each in conditions:
-        if each["resource"] == "group":
-            listed.setdefault(each["subject"], []).append(each)
+        if name := each["subject"] if each["resource"] == "group" else each.get("group"):
+            listed.setdefault(name, []).append(each)
     return {name: _recorded(merge(each)) for name, each in listed.items()}
 
 

@@ -296,3 +296,25 @@ def test_a_partition_without_a_commit_has_no_offset_to_be_stuck_at(committed, se
     assert [each.finding for each in causes(group)] == [
         f"The group {seen} t/1, while it commits other partitions"
     ]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "seconds"),
+    [
+        ([(0, 9000)], [(500, 9100)], 215),
+        ([(0, 900), (0, 900)], [(800, 900), (100, 900)], 80),  # the slower consumer decides
+        ([(0, 900), (95, 100)], [(100, 900), (190, 200)], 80),  # new records are no backlog
+        ([(0, 900), (0, 900)], [(800, 900), (0, 900)], None),
+        ([(0, 900)], [(100, 1100)], None),
+        ([(5, 5)], [(5, 5)], 0),
+    ],
+)
+def test_the_time_to_catch_up(before, after, seconds):
+    assert measurement(before, after).catch_up_s == seconds
+
+
+def test_the_summary_has_the_time_to_catch_up():
+    assert healthy_summary(measurement([(0, 9000)], [(500, 9100)])) == (
+        "The group is catching up: 10 records written and 50 committed per second. "
+        "At the sampled rates, it catches up in about 3 min."
+    )

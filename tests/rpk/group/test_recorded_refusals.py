@@ -11,6 +11,7 @@ from kafka.coordinator.assignors.range import RangePartitionAssignor
 
 from engine.base.conditions import Kind
 from engine.coordinator.groups import conditions
+from engine.kafka.conditions import access
 from rpk.doctor import group_checks
 from rpk.group import diagnosis, faust, lag_causes
 from tests.support.brokers.broker import BrokerProcess
@@ -46,6 +47,7 @@ def test_every_condition_of_a_group_is_classified():
         each.name for each in vars(conditions).values() if isinstance(each, Kind) and each.resource == "group"
     }
     others = {conditions.REBALANCING.name, conditions.RESTARTING.name, conditions.OFFSETS_EXPIRED.name}
+    kinds |= {access.DENIED.name, conditions.TOO_MANY_GROUPS.name}
     assert kinds - others == lag_causes._REFUSALS.keys()
 
 
@@ -63,6 +65,44 @@ def test_a_refused_session_timeout_is_named_and_the_status_stays(invoke, broker,
     assert result.status == status
     for text in ("requested session.timeout.ms=3600000", "group_max_session_timeout_ms"):
         assert text in " ".join((result.stdout + result.stderr).split())
+
+
+@pytest.mark.integration
+def test_a_refused_join_is_shown_beside_members_without_lag(invoke, broker):
+    with subscribed(broker) as member:
+        member.commit(member.consume(10, 60)[-1], asynchronous=False)
+        with subscribed(broker, **LONG_SESSION) as refused:
+            assert refused.poll(60).error()
+        text, document = why(invoke), json.loads(why(invoke, "--format", "json").stdout)
+    assert "requested session.timeout.ms=3600000" in text.stdout
+    assert (document["lag"], document["members"], document["causes"]) == (0, 1, [])
+    assert [each["cause"] for each in document["refusals"]] == ["session_timeout_rejected"]
+
+
+@pytest.mark.integration
+def test_a_denied_group_is_named_and_the_placeholder_is_not(invoke, broker, monkeypatch):
+    for line in (
+        "security user create admin --password sesame",
+        "security acl create --allow-principal ANONYMOUS --operation read --topic t",
+        "cluster config set superusers admin",
+        "cluster config set kafka_enable_authorization true",
+    ):
+        assert invoke(*line.split()).status == 0
+    for _ in range(3):  # a denial is recorded when it recurs
+        assert invoke("topic", "consume", "t", "-n", "1", "-f", "%o %v\n").stdout == "0 x\n"
+        assert invoke("topic", "consume", "t", "-n", "1", "--format", "json").status == 0
+    for _ in range(3):
+        with subscribed(broker) as consumer:
+            assert consumer.poll(60).error()
+    monkeypatch.setenv("RPK_USER", "admin")
+    monkeypatch.setenv("RPK_PASS", "sesame")
+    report = invoke("doctor", "--format", "json").stdout
+    assert "may not describe group g" in report
+    assert "rpk-without-a-group" not in report
+    result = why(invoke)
+    assert result.status == 5
+    for text in ("User:ANONYMOUS may not describe group g", "--operation read --group g"):
+        assert text in " ".join(result.stderr.split())
 
 
 @pytest.mark.integration

@@ -41,6 +41,7 @@ def test_commits_without_members_count_as_reading(invoke, tmp_path, monkeypatch)
     report = json.loads(reading.stdout)
     assert (reading.status, report["members"], report["self_assigned"], report["causes"]) == (0, 0, True, [])
     assert report["committed_per_second"] > 0
+    assert (report["catch_up_seconds"] > 0, json.loads(stopped.stdout)["catch_up_seconds"]) == (True, None)
     assert stopped.status == 10
     assert [each["cause"] for each in json.loads(stopped.stdout)["causes"]] == ["no_members"]
 
