@@ -45,6 +45,14 @@ class Call:
         rest = [*options, "--", *arguments] if looks_like_flag else [*arguments, *options]
         return " ".join(map(_quoted, ["rpk", *words.split(), *rest]))
 
+    def validate(self, change: Callable[[Call], object]) -> None:
+        """Have the cluster validate a change. It may use only clients that obey `Options.dry_run`."""
+        self.run.options.dry_run = True
+        try:
+            change(self)
+        finally:
+            self.run.options.dry_run = False
+
     def require_authentication(self, api: str, probe: Callable[[Run], object]) -> None:
         """Raise AuthError if a logged-in user could bypass ACLs through this API, because `probe` succeeds
         without credentials.
@@ -122,3 +130,8 @@ def as_json_string(number: int | None) -> str | None:
 def pluralize(count: int, noun: str) -> str:
     """Return `1 record` or `2,000 records`."""
     return f"{count:,} {plural(count, noun)}"
+
+
+def sentence(statement: str) -> str:
+    """Convert a statement of the CLI, which starts in lower case and has no period, to a sentence."""
+    return f"{statement[0].upper()}{statement[1:]}."

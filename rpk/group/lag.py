@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND
+from rpk.client.kafka.group_topics import topics_read
 from rpk.client.kafka.leaders import first_unavailable
 from rpk.client.kafka.model import SHARE
 from rpk.out.errors import RpkError
@@ -60,12 +60,9 @@ def lags(client: KafkaClient, group: GroupDescription) -> list[PartitionLag]:
 
 
 def lags_of(
-    client: KafkaClient, groups: Sequence[GroupDescription], topic: str | None = None
+    client: KafkaClient, groups: Sequence[GroupDescription]
 ) -> dict[str, list[PartitionLag] | RpkError]:
-    """Return the `lags` or the error of each group. The number of round trips does not grow with the groups.
-
-    topic: include only the partitions of this topic.
-    """
+    """Return the `lags` or the error of each group. The number of round trips does not grow with the groups."""
     offsets = client.groups.offsets_of([group for group in groups if group.error is None])
     errors: dict[str, RpkError] = {}
     fetched = []
@@ -75,29 +72,24 @@ def lags_of(
             errors[group.name] = committed
         else:
             fetched.append((group, committed))
-    return {**errors, **_measure(client, fetched, topic)}
+    return {**errors, **_measure(client, fetched)}
 
 
 def readers_of(
     client: KafkaClient, names: Sequence[str], topic: str
 ) -> tuple[list[tuple[GroupDescription, list[PartitionLag] | RpkError]], dict[str, RpkError]]:
-    """Return the groups that subscribe to a topic or have committed offsets for it, with their `lags_of` it.
+    """Return the groups that subscribe to a topic or have committed offsets for it, with their lag in it.
 
     Also return the error of each group for which that is unknown.
     """
-    described = client.groups.describe(names)
-    results = lags_of(client, described, topic)
-    readers, errors = [], {}
-    for group in described:
-        result = results[group.name]
-        if any(topic in member.topics for member in group.members):
-            readers.append((group, result))
-        elif isinstance(result, RpkError):
-            if result.code != GROUP_ID_NOT_FOUND:  # deleted since it was listed
-                errors[group.name] = result
-        elif result:
-            readers.append((group, result))
-    return readers, errors
+    groups, errors = topics_read(client, names)
+    readers = [each for each in groups if topic in each.topics]
+    fetched = [(each.group, each.offsets) for each in readers if not isinstance(each.offsets, RpkError)]
+    measured = _measure(client, fetched, topic)
+    return [
+        (group, offsets if isinstance(offsets, RpkError) else measured[group.name])
+        for group, offsets, _ in readers
+    ], {name: error for name, error in errors.items() if all(each.group.name != name for each in readers)}
 
 
 def _measure(

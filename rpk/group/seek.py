@@ -30,6 +30,7 @@ from rpk.out.errors import (
 )
 from rpk.out.output import ITEM_FIELDS, ItemResult
 from rpk.out.tables import ADDED, REMOVED, Column
+from rpk.out.wording import plural
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -107,7 +108,8 @@ def command(
     A group with members is rejected, because its consumers would overwrite the new offsets. A time selects the
     first record written at or after it, or the end of the partition if there is no such record. A time in the
     future is refused, and so is an offset past the end, unless the partition has never had records. An offset
-    before the start is replaced by the start, with a warning.
+    before the start is replaced by the start, with a warning. On a terminal and with --dry-run, rpk states how
+    many records the group will skip or consume again.
     """
     run = current()
     if sum(each is not None for each in (to, to_group, to_file, to_offset, shift_by)) != 1:
@@ -163,8 +165,35 @@ def command(
                     hint="check --topics" if names else "check the source, or use --to",
                 )
             raise _no_offsets(client, group, exists=exists)
+        if dry_run or run.out.is_attended:
+            for effect in effects(client, committed, targets):
+                run.out.warning(effect)
+            client.renew(run.timeout_s())  # the count may have waited for a dead broker
         errors = predict_errors(client, targets) if dry_run else client.groups.commit(group, targets)
     report(run, committed, targets, errors)
+
+
+def effects(
+    client: KafkaClient, committed: dict[TopicPartition, Committed], targets: dict[TopicPartition, int]
+) -> list[str]:
+    """Return the statements of how many records a reset skips and repeats.
+
+    As in the lag, all records of a partition without a commit are unread, and deleted records do not count.
+    """
+    skipped = repeated = 0
+    for key, bounds in _bounds(client, targets).items():
+        if isinstance(bounds, NotFound):
+            continue  # the commit is refused
+        start, end = (0, OFFSET_MAX) if isinstance(bounds, RpkError) else bounds
+        prior = committed[key].offset if key in committed else start
+        move = min(max(targets[key], start), end) - min(max(prior, start), end)
+        skipped, repeated = skipped + max(move, 0), repeated + max(-move, 0)
+    counts = ((skipped, "skip up to {}"), (repeated, "consume up to {} again"))
+    return [
+        "the group will " + text.format(f"{count:,} {plural(count, 'record')}")
+        for count, text in counts
+        if count
+    ]
 
 
 def _require_commits(

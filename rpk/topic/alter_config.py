@@ -12,7 +12,7 @@ from rpk.client.kafka.data_loss import confirm_losses, topic_losses
 from rpk.config.known_names import topic_configs, topic_settings
 from rpk.config.parameters import NAMES
 from rpk.config.run import current
-from rpk.out.errors import RpkError
+from rpk.out.errors import RpkError, result_or_raise
 from rpk.out.output import ITEM_FIELDS
 
 EXAMPLES = (
@@ -78,10 +78,14 @@ def command(
         }
         known = [name for name in described if name not in errors]
         before = client.configs.describe(TOPIC, known, synonyms=True)
-        losses = {
-            name: topic_losses([] if isinstance(configs, RpkError) else configs, requested)
-            for name, configs in before.items()
-        }
+        losses = {}
+        for name, configs in before.items():
+            topic, current_configs = (
+                result_or_raise(described[name]),
+                [] if isinstance(configs, RpkError) else configs,
+            )
+            losses[name] = topic_losses(client, topic, current_configs, requested)
+            client.renew(run.timeout_s())
         if dry_run or any(losses.values()):
             errors.update(client.configs.alter(TOPIC, dict.fromkeys(known, requested), validate_only=True))
         valid = [name for name in known if errors.get(name) is None]

@@ -21,7 +21,13 @@ EXAMPLES = (
     ("rpk topic delete -r 'test-.*'", "list the matching topics, then ask for confirmation"),
     ("rpk topic delete -r 'test-.*' --dry-run", "list the matching topics without deleting them"),
 )
-OUTPUT = {**ITEM_FIELDS, "topic": "string, the topic name", "status": "string, OK or the error"}
+OUTPUT = {
+    **ITEM_FIELDS,
+    "topic": "string, the topic name",
+    "status": "string, OK or the error",
+    "records_max": "integer, with --dry-run: upper bound of the records; null if a partition is unavailable",
+    "groups": "list of strings, with --dry-run: the groups that read the topic; null if not all could be checked",
+}
 NAMED_MAX = 10
 
 
@@ -32,7 +38,12 @@ def command(
         bool, Option("--allow-internal", help="Allow deleting internal topics.")
     ] = False,
     dry_run: Annotated[
-        bool, Option("--dry-run", "--dry", help="List the topics without deleting them.")
+        bool,
+        Option(
+            "--dry-run",
+            "--dry",
+            help="List the topics, their records and their groups without deleting them.",
+        ),
     ] = False,
 ) -> None:
     """Delete topics.
@@ -60,16 +71,30 @@ def command(
                     f"topic {name} is an internal topic", hint="add --allow-internal", name="INTERNAL_TOPIC"
                 )
         deletable = [name for name in names if name not in refused]
+        fields: dict[str, dict[str, object]] = {}
         if dry_run:
             errors: dict[str, RpkError | None] = dict.fromkeys(deletable)
+            planned = [each for each in selected.values() if isinstance(each, Topic) and each.name in errors]
+            fields = preview(run, client, planned)
         else:
             confirm(run, deletable, many=regex or len(names) > NAMED_MAX)
             errors = delete(client, deletable)
     run.out.results(
         "topic",
-        [ItemResult(name, refused.get(name, errors.get(name))) for name in names],
+        [ItemResult(name, refused.get(name, errors.get(name)), **fields.get(name, {})) for name in names],
         sign=REMOVED if dry_run else "",
     )
+
+
+def preview(run: Run, client: KafkaClient, topics: list[Topic]) -> dict[str, dict[str, object]]:
+    """Print what each topic holds and which groups read it. Return the same as fields of the results."""
+    from rpk.topic.usage import usage_of  # a deletion does not need the groups
+
+    fields: dict[str, dict[str, object]] = {}
+    for name, usage in usage_of(client, topics, run.timeout_s()).items():
+        run.out.notice("; ".join([f"topic {name}: {usage.contents}", *usage.readers]))
+        fields[name] = {"records_max": usage.records_max, "groups": None if usage.problem else usage.groups}
+    return fields
 
 
 def confirm(run: Run, names: list[str], *, many: bool) -> None:

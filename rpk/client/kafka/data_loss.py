@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.config_changes import plan
 from rpk.out.colour import is_terminal
-from rpk.out.errors import OperationFailed
+from rpk.out.errors import OperationFailed, RpkError
+from rpk.out.wording import plural
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.configs import Change, Config
+    from rpk.client.kafka.model import Topic
     from rpk.out.output import Output
 
 UNKNOWN = "?"
@@ -59,14 +63,62 @@ def property_loss(name: str, old: object, new: object) -> str:
     return loss and f"in topics that inherit it, {loss}"
 
 
-def topic_losses(configs: Sequence[Config], requested: Sequence[Change]) -> list[str]:
-    """Return what the changes delete in a topic. `configs` need their synonyms, and are empty if unknown."""
+def topic_losses(
+    client: KafkaClient, topic: Topic, configs: Sequence[Config], requested: Sequence[Change]
+) -> list[str]:
+    """Return what the changes delete in a topic. `configs` need their synonyms, and are empty if unknown.
+
+    Counting the records can use up the client's deadline.
+    """
     defaults = {each.name: inherited_value(each) for each in configs}
     losses = []
     for change, row in zip(requested, plan(configs, requested), strict=True):
         new = defaults.get(change.name) if row["new"] is None else row["new"]
-        losses.append(config_loss(change.name, row["old"], new))
-    return list(filter(None, losses))
+        if loss := config_loss(change.name, row["old"], new):
+            losses.append(loss + _extent(client, topic, change.name, (new or "").strip()))
+    return losses
+
+
+def _extent(client: KafkaClient, topic: Topic, key: str, new: str) -> str:
+    """Return a clause with the number of records at stake; empty if the topic has none, or it is unknown."""
+    if key not in ("retention.ms", "retention.bytes", "cleanup.policy"):
+        return ""
+    if not (total := records_max(client, [topic])[topic.name]):
+        return ""
+    held = f"at most {total:,} {plural(total, 'record')}"
+    if key == "retention.ms" and new.isdecimal():
+        limit_ms = max(0, int(time.time() * 1000) - int(new))
+        if (older := records_max(client, [topic], before_ms=limit_ms)[topic.name]) is not None:
+            return (
+                f"; the topic holds {held}, {f'up to {older:,}' if older else 'none'} of them beyond it now"
+            )
+    return f"; the topic holds {held}"
+
+
+def records_max(
+    client: KafkaClient, topics: Sequence[Topic], *, before_ms: int | None = None
+) -> dict[str, int | None]:
+    """Return an upper bound of each topic's records, or of those that precede the first one at `before_ms`.
+
+    Transaction markers and compacted records count too. None if a partition cannot be read.
+    """
+    keys = [(topic.name, each.index) for topic in topics for each in topic.partitions]
+    try:
+        bounds = client.offsets.bounds(keys)
+        limits = (
+            {} if before_ms is None else client.offsets.list(dict.fromkeys(keys, before_ms), partial=True)
+        )
+    except RpkError:
+        return {topic.name: None for topic in topics}
+    counts: dict[str, int | None] = {topic.name: 0 for topic in topics}
+    for key in keys:
+        count, ends, limit = counts[key[0]], bounds[key], limits.get(key)
+        if count is None or isinstance(ends, RpkError) or isinstance(limit, RpkError):
+            counts[key[0]] = None
+        else:
+            stop = ends[1] if limit is None or limit.offset < 0 else limit.offset
+            counts[key[0]] = count + max(0, stop - ends[0])
+    return counts
 
 
 def inherited_value(config: Config) -> str | None:

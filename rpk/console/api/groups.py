@@ -10,7 +10,8 @@ import msgspec
 
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.groups import GroupDescription, GroupListing
-from rpk.client.kafka.model import EARLIEST, LATEST, TopicPartition
+from rpk.client.kafka.model import LATEST, TopicPartition
+from rpk.client.kafka.permissions import require_group_permission, require_permission
 from rpk.console.call import (
     POLL_S,
     Call,
@@ -24,12 +25,13 @@ from rpk.console.call import (
     advice,
     as_json_string,
     pluralize,
+    sentence,
 )
 from rpk.group import diagnosis
 from rpk.group.lag import PartitionLag, lags, lags_of, position, readers_of
 from rpk.group.offset_delete import predict_errors
-from rpk.group.seek import check_empty, offsets_at, offsets_by_time, range_error, timestamp_of
-from rpk.out.errors import NotFound, OperationFailed, RpkError, UsageError, result_or_raise
+from rpk.group.seek import check_empty, effects, offsets_at, offsets_by_time, range_error, timestamp_of
+from rpk.out.errors import NotFound, RpkError, UsageError, result_or_raise
 
 SAMPLING_S = 6.0
 GroupId = Annotated[str, msgspec.Meta(max_length=4096)]
@@ -205,18 +207,6 @@ def of_topic(call: Call, params: TopicParams) -> TopicGroups:
     return {"groups": rows, "problems": problems}
 
 
-def reading(call: Call, topic: str) -> list[str]:
-    """Return the sorted names of the groups of `of_topic`. Raises RpkError if the list may be incomplete."""
-    result = of_topic(call, TopicParams(topic))
-    names = [each["name"] for each in result["groups"]]
-    if result["problems"]:
-        known = f"; it is read at least by {', '.join(names[:10])}" if names else ""
-        raise OperationFailed(
-            f"not all groups could be checked for {topic}{known}", cause=result["problems"][0]
-        )
-    return names
-
-
 def _summary(group: GroupDescription, result: list[PartitionLag] | RpkError) -> GroupSummary:
     if group.state == "Dead":
         result = NotFound(f"group {group.name} does not exist")
@@ -243,7 +233,10 @@ def _total(partitions: list[PartitionLag]) -> str | None:
 def describe(call: Call, params: GroupParams) -> GroupDetails:
     """Return a group with its members and the lag of each partition."""
     with kafka.connect(call.run, timeout_s=POLL_S) as client:
-        group = diagnosis.describe(client, params.group)
+        try:
+            group = diagnosis.describe(client, params.group)
+        except NotFound as error:
+            raise diagnosis.with_refusal(call.run, params.group, error) from error
         partition_lags = lags(client, group)
     return {
         "time": time.time(),
@@ -289,9 +282,9 @@ def why(call: Call, params: GroupParams) -> Diagnosis:
                 evidence=each.evidence,
                 fix=each.fix,
             )
-            for each in causes
+            for each in causes or diagnosis.refusals(seen)
         ],
-        "summary": "" if causes else diagnosis.healthy_summary(seen),
+        "summary": diagnosis.catch_up(seen) if causes else diagnosis.healthy_summary(seen),
     }
 
 
@@ -307,13 +300,16 @@ def seek(call: Call, params: SeekParams) -> Plan:
             raise _no_offsets(name, params.topic)
         if params.partition is None:
             targets = offsets_by_time(client, name, committed, timestamp, topics, allow_new=False)
-            starts = offsets_by_time(client, name, committed, EARLIEST, topics, allow_new=False)
         else:
             key = (params.topic, params.partition)
-            starts = offsets_at(client, [key], EARLIEST)
             targets = {key: _partition_target(client, key, timestamp, params.offset)}
-    if not targets:
-        raise NotFound(f"group {name} has no committed offsets to reset")
+        if not targets:
+            raise NotFound(f"group {name} has no committed offsets to reset")
+        action = f"cannot reset the offsets of group {name}"
+        require_group_permission(client, name, "read", action)
+        for topic in sorted({topic for topic, _ in targets}):
+            require_permission(client, topic, "read", action)
+        warnings = list(map(sentence, effects(client, committed, targets)))
 
     def apply(call: Call) -> Json:
         with kafka.connect(call.run) as client:
@@ -325,22 +321,12 @@ def seek(call: Call, params: SeekParams) -> Plan:
         return {"message": f"Reset {pluralize(len(targets), 'offset')} of {name}."}
 
     before: dict[TopicPartition, int] = {key: each.offset for key, each in committed.items()}
-    # Records that retention has deleted are not skipped by the reset.
-    moves = [
-        offset - max(before.get(key, 0), starts.get(key, 0))
-        for key, offset in targets.items()
-        if key in before or params.partition is not None
-    ]
-    skipped, repeated = sum(max(0, each) for each in moves), sum(max(0, -each) for each in moves)
     return Plan(
         summary=f"Reset the offsets of {name}",
         steps=[
             Step(position(key), as_json_string(before.get(key)), str(targets[key])) for key in sorted(targets)
         ],
-        warnings=[
-            *([f"The group will skip up to {pluralize(skipped, 'record')}."] if skipped else []),
-            *([f"The group will consume up to {pluralize(repeated, 'record')} again."] if repeated else []),
-        ],
+        warnings=warnings,
         command=_seek_command(call, params, targets),
         apply=apply,
     )
@@ -392,6 +378,9 @@ def delete_offsets(call: Call, params: DeleteOffsetsParams) -> Plan:
         offsets = {key: result_or_raise(each).offset for key, each in committed.items() if key[0] == topic}
         if not offsets:
             raise _no_offsets(name, topic)
+        action = f"cannot delete offsets of group {name}"
+        require_group_permission(client, name, "delete", action)
+        require_permission(client, topic, "read", action)
         for error in predict_errors(client, name, list(offsets)).values():
             result_or_raise(error)
 
@@ -423,6 +412,7 @@ def delete(call: Call, params: GroupParams) -> Plan:
     name = params.group
     with kafka.connect(call.run) as client:
         diagnosis.describe(client, name)
+        require_group_permission(client, name, "delete", f"cannot delete group {name}")
         check_empty(client, name)
         offsets = client.groups.offsets(name)
 

@@ -16,8 +16,7 @@ from rpk.client.kafka.data_loss import inherited_value, topic_losses
 from rpk.client.kafka.model import EARLIEST, LATEST, Topic
 from rpk.client.kafka.permissions import require_permission
 from rpk.client.kafka.topics import NewTopic
-from rpk.console.api import groups
-from rpk.console.api.topics import TopicParams, describe, is_internal
+from rpk.console.api.topics import TopicParams, is_internal
 from rpk.console.call import (
     POLL_S,
     Call,
@@ -29,14 +28,14 @@ from rpk.console.call import (
     Plan,
     Step,
     pluralize,
+    sentence,
 )
 from rpk.out.errors import OperationFailed, RpkError, result_or_raise
-from rpk.out.wording import listed
 from rpk.topic.trim_prefix import missing_response, require_trimmable
+from rpk.topic.usage import usage_of
 from rpk.wasm.deployed import list_transforms
 
 DEFAULT = "(default)"
-GROUPS_NAMED_MAX = 20
 
 
 class CreateParams(Params, frozen=True):
@@ -124,9 +123,11 @@ def configure(call: Call, params: ConfigureParams) -> Plan:
         (topic,) = client.named_topics([name])
         before = result_or_raise(client.configs.describe(TOPIC, [name], synonyms=True)[name])
         result_or_raise(client.configs.alter(TOPIC, {name: changes}, validate_only=True)[name])
+        warnings = topic_losses(client, topic, before, changes)
 
     def apply(call: Call) -> Json:
         with kafka.connect(call.run) as client:
+            require_same_topic(client, topic)
             result_or_raise(client.configs.alter(TOPIC, {name: changes})[name])
         return {"message": f"Changed the configuration of {name}."}
 
@@ -145,7 +146,6 @@ def configure(call: Call, params: ConfigureParams) -> Plan:
             ("--delete", each.name) if each.value is None else ("--set", f"{each.name}={each.value}")
         )
     ]
-    warnings = topic_losses(before, changes)
     if warnings and is_internal(topic):
         raise OperationFailed(
             f"this change could delete records of the internal topic {name}",
@@ -173,17 +173,18 @@ def grow(call: Call, params: GrowParams) -> Plan:
     """Plan an increase of a topic's partition count."""
     name, totals = params.topic, {params.topic: params.partitions}
     with kafka.connect(call.run) as client:
-        before = len(user_topic(client, name).partitions)
+        planned = user_topic(client, name)
         result_or_raise(client.topics.set_partitions(totals, validate_only=True)[name])
 
     def apply(call: Call) -> Json:
         with kafka.connect(call.run) as client:
+            require_same_topic(client, planned)
             result_or_raise(client.topics.set_partitions(totals)[name])
         return {"message": f"Topic {name} has {params.partitions} partitions."}
 
     return Plan(
         summary=f"Add partitions to {name}",
-        steps=[Step("partitions", str(before), str(params.partitions))],
+        steps=[Step("partitions", str(len(planned.partitions)), str(params.partitions))],
         warnings=["Keys will map to different partitions than before, and partitions cannot be removed."],
         command=call.command("topic set-partitions", [name], "-n", str(params.partitions)),
         apply=apply,
@@ -196,8 +197,8 @@ def delete(call: Call, params: TopicParams) -> Plan:
     with kafka.connect(call.run) as client:
         planned = user_topic(client, name)
         require_permission(client, name, "delete", f"cannot delete topic {name}")
+        usage = usage_of(client, [planned], call.run.timeout_s())[name]
     _require_deletable(call, name)
-    records = describe(call, params)["records_max"]
 
     def apply(call: Call) -> Json:
         with kafka.connect(call.run) as client:
@@ -205,11 +206,10 @@ def delete(call: Call, params: TopicParams) -> Plan:
             result_or_raise(client.topics.delete([name])[name])
         return {"message": f"Deleted topic {name}."}
 
-    content = "all its records" if records is None else f"at most {pluralize(int(records), 'record')}"
     return Plan(
         summary=f"Delete topic {name}",
-        steps=[Step(name, f"{pluralize(len(planned.partitions), 'partition')}, {content}", None)],
-        warnings=[*_reader_warnings(call, name), "This cannot be undone."],
+        steps=[Step(name, usage.contents, None)],
+        warnings=[*map(sentence, usage.readers), "This cannot be undone."],
         confirmation=name,
         command=call.command("topic delete", [name]),
         apply=apply,
@@ -240,18 +240,6 @@ def _require_deletable(call: Call, name: str) -> None:
             )
 
 
-def _reader_warnings(call: Call, topic: str) -> list[str]:
-    try:
-        names = groups.reading(call, topic)
-    except RpkError as error:
-        return [f"The consumer groups of {topic} could not be listed: {error.message}."]
-    return (
-        [f"It is read by {pluralize(len(names), 'consumer group')}: {listed(names, GROUPS_NAMED_MAX)}."]
-        if names
-        else []
-    )
-
-
 def empty(call: Call, params: TopicParams) -> Plan:
     """Plan to delete a topic's current records. Those that are produced after the plan remain."""
     name = params.topic
@@ -268,6 +256,7 @@ def empty(call: Call, params: TopicParams) -> Plan:
             }
             for at in (EARLIEST, LATEST)
         )
+        usage = usage_of(client, [planned], call.run.timeout_s())[name]
     targets = {key: ends[key] for key in keys if ends[key] > starts[key]}
     if not targets:
         raise OperationFailed(f"topic {name} is already empty")
@@ -290,7 +279,7 @@ def empty(call: Call, params: TopicParams) -> Plan:
         summary=f"Empty topic {name}",
         steps=[Step(name, f"at most {pluralize(records, 'record')}", None)],
         warnings=[
-            *_reader_warnings(call, name),
+            *map(sentence, usage.readers),
             "This cannot be undone. Records produced after this plan remain.",
         ],
         confirmation=name,

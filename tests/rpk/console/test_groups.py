@@ -105,7 +105,8 @@ def test_a_topic_lists_its_groups_with_their_lag_in_it(console, broker, environm
     commit(environment, {"both": {(topic, 0): 2, (other, 0): 0}, "unrelated": {(other, 0): 0}})
     with member(broker.bootstrap, "uncommitted", topic, "consumer"):
         result = console.query("topic.groups", topic=topic)
-        assert groups.reading(Call(Run(environment=environment), ()), topic) == ["both", "uncommitted"]
+        warning = console.plan("topic.delete", topic=topic)["warnings"][0]
+        assert warning == "It is read by 2 consumer groups: both, uncommitted."
     assert [(each["name"], each["lag"]) for each in result["groups"]] == [("both", "1"), ("uncommitted", "3")]
     assert result["problems"] == []
 

@@ -266,7 +266,9 @@ function Causes({ name }) {
   return loaded(
     useQuery("group.why", { group: name }),
     ({ findings, summary }) =>
-      summary ? html`<p><${Badge} tone="good">OK<//> ${summary}</p>` : html`<${Findings} findings=${findings} />`,
+      findings.length
+        ? html`<${Findings} findings=${findings} />${summary && html`<p>${summary}</p>`}`
+        : html`<p><${Badge} tone="good">OK<//> ${summary}</p>`,
     "Sampling the group for a few seconds…",
   );
 }
