@@ -12,6 +12,7 @@ from rpk.client import admin
 from rpk.client.admin_errors import NO_CREDENTIALS
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.errors import broker_error
+from rpk.client.kafka.permissions import require_cluster_permission
 from rpk.client.same_cluster import KAFKA, OtherCluster
 from rpk.out.errors import OperationFailed, RpkError, TransientError, UsageError
 
@@ -80,7 +81,9 @@ class Users:
         def by_kafka(client: KafkaClient) -> Mapping[str, Any]:
             if _described(client, name):
                 raise OperationFailed(exists, hint=hint, name="USER_EXISTS")
-            if not self._run.options.dry_run:
+            if self._run.options.dry_run:
+                require_cluster_permission(client, "alter", f"cannot change user {name}")
+            else:
                 _alter(client, upsertions=[_credential(name, password, mechanism)])
             return {}
 
@@ -96,6 +99,7 @@ class Users:
                     RESOURCE_NOT_FOUND, f"cannot update user {name}", "the user does not exist"
                 )
             if self._run.options.dry_run:
+                require_cluster_permission(client, "alter", f"cannot change user {name}")
                 return
             _alter(client, upsertions=[_credential(name, password, mechanism)])
             _remove(client, name, [each for each in known if each != MECHANISMS[mechanism]])
@@ -130,6 +134,8 @@ class Users:
             known = _described(client, name).get(name, ())
             if not self._run.options.dry_run:
                 _remove(client, name, known)
+            elif known:
+                require_cluster_permission(client, "alter", f"cannot change user {name}")
             return bool(known)
 
         return self._call(by_admin, by_kafka)

@@ -1,12 +1,12 @@
 """Decisions for CreateRole, DeleteRole and ChangeRole."""
 
-from engine.controller.decisions.acls import NAME_CHARS_MAX
 from engine.controller.decisions.commands import ChangeRole, CreateRole, DeleteRole, RoleOutcome
 from engine.controller.decisions.decision import Decision
 from engine.controller.tables.acls import AclRemoved
 from engine.controller.tables.records import Record
 from engine.controller.tables.roles import EMPTY, RoleChanged, RoleRemoved
 from engine.controller.tables.state import ClusterState
+from engine.security.acl_validity import NAME_CHARS_MAX
 from engine.security.roles import role_principal
 from engine.security.user_names import user_name_error
 from engine.wire.error_codes import ErrorCode

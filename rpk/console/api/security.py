@@ -4,19 +4,38 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Annotated, Literal, TypedDict
 
 import msgspec
 
+from engine.security.acl_validity import acl_error
+from engine.security.acls import normalize_acl_host
+from engine.security.login_policy import UNENFORCED_DENY, LoginPolicy
+from engine.security.user_names import user_name_error
+from rpk.client import admin
+from rpk.client.kafka import client as kafka
 from rpk.client.kafka.acls import EVERY_ACL, Acl
 from rpk.client.kafka.errors import flag_value
+from rpk.client.kafka.permissions import require_cluster_permission
 from rpk.client.registry_acls import REGISTRY, SUBJECT, is_registry_acl
 from rpk.client.users import Users
 from rpk.config.passwords import new_password
 from rpk.console.api.overview import probe_registry
-from rpk.console.call import Call, Json, Name, Params, Plan, Step, pluralize
-from rpk.out.errors import NotFound, OperationFailed, UsageError, result_or_raise
+from rpk.console.call import POLL_S, Call, Json, Name, Params, Plan, Step, pluralize
+from rpk.declarative.acl_checks import may_be_apache_kafka
+from rpk.out.errors import (
+    AuthError,
+    ConfigError,
+    NotFound,
+    OperationFailed,
+    RpkError,
+    TransientError,
+    UsageError,
+    result_or_raise,
+)
 from rpk.security.acl_explanation import explanation
+from rpk.security.acl_questions import engine_acl
 from rpk.security.acl_selection import label, principal_text
 from rpk.security.acl_subsystems import Subsystems
 
@@ -127,9 +146,12 @@ def create_user(call: Call, params: NewUserParams) -> Plan:
     name = params.user
     if name in _users(call).names():
         raise OperationFailed(f"user {name} already exists")
+    password = params.password or new_password()
+    call.validate(lambda call: _users(call).create(name, password, params.mechanism))
+    if (problem := user_name_error(name)) and not may_be_apache_kafka(call.run):
+        raise UsageError(f"cannot create user {name}", cause=problem)
 
     def apply(call: Call) -> Json:
-        password = params.password or new_password()
         _users(call).create(name, password, params.mechanism)
         return {"message": f"Created user {name}.", "password": None if params.password else password}
 
@@ -154,6 +176,9 @@ def delete_user(call: Call, params: UserParams) -> Plan:
         _users(call).delete(name)
         return {"message": f"Deleted user {name}."}
 
+    call.validate(apply)
+    if call.anonymous is not None:
+        call.validate(lambda call: _require_no_lockout(call, name))
     is_own = name == call.run.settings.text("user")
     return Plan(
         summary=f"Delete user {name}",
@@ -166,6 +191,16 @@ def delete_user(call: Call, params: UserParams) -> Plan:
         command=call.command("security user delete", [name]),
         apply=apply,
     )
+
+
+def _require_no_lockout(call: Call, name: str) -> None:
+    """Raise OperationFailed if the Admin API refuses the deletion. The Kafka API cannot validate one."""
+    # Without an Admin API, or for a user whom it refuses, the broker still enforces the rule.
+    with (
+        suppress(AuthError, TransientError, ConfigError),
+        admin.connect(call.run, timeout_s=POLL_S) as client,
+    ):
+        client.security.delete_user(name)
 
 
 def acls(call: Call, _params: Params) -> AclList:
@@ -209,6 +244,9 @@ def create_acls(call: Call, params: NewAclsParams) -> Plan:
             cause="only a lone * is a wildcard",
             hint="name each topic, or a prefix without the asterisk",
         )
+    _require_alter(call, "cannot create ACLs")
+    if (problem := _acl_problem(call, new_acls[0])) and not may_be_apache_kafka(call.run):
+        raise UsageError("cannot create ACLs", cause=problem)
     is_misleading = any(acl.has_misplaced_asterisk for acl in new_acls)
     return Plan(
         summary=f"Create {pluralize(len(new_acls), 'ACL')} for {principal}",
@@ -228,6 +266,8 @@ def delete_acl(call: Call, params: AclParams) -> Plan:
         raise NotFound("the ACL does not exist", hint="reload the list")
     if is_registry_acl(acl):
         call.require_authentication("Schema Registry", probe_registry)
+    else:
+        _require_alter(call, "cannot delete ACLs")
     if acl.resource_type not in {*_RESOURCE_FLAGS, *_SINGLETON_FLAGS}:
         raise OperationFailed(f"rpk cannot delete ACLs on resources of type {acl.resource_type}")
     return Plan(
@@ -236,6 +276,26 @@ def delete_acl(call: Call, params: AclParams) -> Plan:
         command=call.command("security acl delete", (), *_flags([acl]), "--no-confirm"),
         apply=lambda call: _change(call, "delete", [acl]),
     )
+
+
+def _require_alter(call: Call, action: str) -> None:
+    with kafka.connect(call.run) as client:
+        require_cluster_permission(client, "alter", action)
+
+
+def _acl_problem(call: Call, acl: Acl) -> str | None:
+    """Return why the bundled broker would refuse an ACL, or None. The Kafka API cannot validate one."""
+    try:
+        host = normalize_acl_host(acl.host or "")
+    except ValueError:
+        host = acl.host or ""
+    if problem := acl_error(engine_acl(acl._replace(host=host))):
+        return problem
+    if acl.permission == "deny":
+        with suppress(RpkError), admin.connect(call.run, timeout_s=POLL_S) as client:
+            if LoginPolicy(client.config.values()).ignores_acls:
+                return UNENFORCED_DENY
+    return None
 
 
 def _change(call: Call, action: Literal["create", "delete"], changed: Sequence[Acl]) -> Json:

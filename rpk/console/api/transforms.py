@@ -119,6 +119,7 @@ def change(call: Call, params: ChangeParams) -> Plan:
                 client.transforms.set_paused(name, paused=action == "pause")
         return {"message": f"{action.title()}d transform {name}."}
 
+    call.validate(apply)
     is_delete = action == "delete"
     return Plan(
         summary=f"{action.title()} transform {name}",
