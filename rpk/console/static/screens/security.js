@@ -1,9 +1,10 @@
 // Users, ACLs, and why an operation is allowed or denied.
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { useQuery } from "../lib/api.js";
 import { Change } from "../lib/change.js";
 import { sentence } from "../lib/format.js";
 import { html } from "../lib/html.js";
-import { href, route, setQuery } from "../lib/route.js";
+import { href, route, setQuery, withQuery } from "../lib/route.js";
 import { table, useList } from "../lib/table.js";
 import { Badge, Check, Command, Empty, Field, Heading, loaded, submitted, Tabs, Warnings } from "../lib/ui.js";
 
@@ -50,7 +51,7 @@ function Users() {
     {
       title: "Access",
       cell: (user) =>
-        html`<a href=${href(["security", "acls"], { q: `User:${user}` })}>ACLs</a>${" · "}
+        html`<a href=${href(["security", "acls"], { principal: `User:${user}` })}>ACLs</a>${" · "}
           <a href=${href(["security", "explain"], { principal: `User:${user}` })}>Explain</a>`,
     },
     {
@@ -96,7 +97,9 @@ function fieldsOf(acl) {
 
 function Acls() {
   const query = useQuery("acls");
-  const list = useList("ACLs", query.data?.acls ?? [], (acl) => fieldsOf(acl).join("\n"));
+  const { principal } = route.use().query;
+  const own = (query.data?.acls ?? []).filter((acl) => !principal || acl.principal === principal);
+  const list = useList("ACLs", own, (acl) => fieldsOf(acl).join("\n"));
   const rows = list.render([
     {
       title: "Principal",
@@ -127,11 +130,15 @@ function Acls() {
           params=${() => ({ acl: fieldsOf(acl) })} />`,
     },
   ]);
+  const selection = html`<span class="muted end">
+    Only <bdi>${principal}</bdi>, without its roles and User:*${" · "}
+    <a href=${withQuery({ principal: null, page: null })}>Show all</a>
+  </span>`;
   const empty = html`<${Empty} title="No ACLs">Where authorization is enabled, only superusers have access.<//>`;
   return loaded(
     query,
     ({ acls, warnings }) => html`<${Warnings} texts=${warnings} />
-    ${acls.length ? html`<div class="toolbar">${list.filter}</div>${rows}` : empty}`,
+    ${acls.length ? html`<div class="toolbar">${list.filter}${principal && selection}</div>${rows}` : empty}`,
   );
 }
 
@@ -203,7 +210,10 @@ function Explain() {
     setQuery(values);
     query.retry();
   });
-  return html`<form class="search" onSubmit=${onSubmit}>
+  const form = useRef(/** @type {HTMLFormElement | null} */ (null));
+  // An edited control ignores a new default, so it would keep its value after Back.
+  useLayoutEffect(() => form.current?.reset(), [principal, operation, type, name, host]);
+  return html`<form class="search" ref=${form} onSubmit=${onSubmit}>
       <${Field} label="Principal" name="principal" initial=${principal} required placeholder="User:app" />
       <${Field} label="Operation" name="operation" options=${OPERATIONS} initial=${operation} />
       <${Field} label="Resource type" name="type" options=${RESOURCES} initial=${type} />
