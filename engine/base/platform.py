@@ -90,15 +90,15 @@ def _statx() -> Callable[..., int] | None:
 
 
 def creation_time_ns(path: str) -> int | None:
-    """Return when a file was created, or None if the system does not record that. Raises OSError."""
+    """Return when a file or symbolic link was created, or None if the system does not record that. Raises OSError."""
     import ctypes
 
     statx = _statx()
     if statx is None:
         return None
-    current_directory, birth_time, birth_time_at = -100, 0x800, 80
+    current_directory, no_follow, birth_time, birth_time_at = -100, 0x100, 0x800, 80
     result = ctypes.create_string_buffer(256)
-    if statx(current_directory, os.fsencode(path), 0, birth_time, result):
+    if statx(current_directory, os.fsencode(path), no_follow, birth_time, result):
         if (code := ctypes.get_errno()) in (errno.ENOSYS, errno.EPERM):  # a sandbox that predates the call
             return None
         raise OSError(code, os.strerror(code), path)

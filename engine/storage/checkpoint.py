@@ -40,7 +40,7 @@ from engine.storage.checked_file import (
     unseal,
     unsupported_payload_error,
 )
-from engine.storage.copy_detection import COPY_KEY, FOUND, encode_origins, is_copy, wal_origins
+from engine.storage.copy_detection import COPY_KEY, FOUND, encode_origins, is_copy, more_origins
 from engine.storage.damage import Damage
 from engine.storage.disk import Disk, FileOrigin
 from engine.storage.errors import CorruptFile
@@ -238,7 +238,7 @@ def write_checkpoint(
     pairs = ",".join(f'[{log_id},"{row}"]' for log_id, row in key_values)
     paths = [f"{directory}/{name}" for name in _COPIES]
     files = [prepare_replacement(disk, path) for path in paths]
-    others = {**(others or {}), **encode_origins(number, files, wal_origins(disk, directory))}
+    others = {**(others or {}), **encode_origins(number, files, more_origins(disk, directory))}
     more = "".join(f",{json.dumps(key)}:{json.dumps(value)}" for key, value in others.items())
     if lost_logs:
         more += f',"lost_logs":{json.dumps(list(lost_logs.items()))}'
@@ -268,7 +268,7 @@ def read_checkpoint(disk: Disk, directory: str) -> Checkpoint | None:
             newest, files = checkpoint, []
         if checkpoint.number == newest.number:
             files.append(disk.origin(f"{directory}/{name}"))
-    if newest is not None and is_copy(newest.others, newest.number, files, wal_origins(disk, directory)):
+    if newest is not None and is_copy(newest.others, newest.number, files, more_origins(disk, directory)):
         newest.others[COPY_KEY] = FOUND
     if damage:
         if newest is None:

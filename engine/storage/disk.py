@@ -103,7 +103,13 @@ class Disk(Protocol):
         """Return the status of a path or an open handle."""
         ...
 
-    def origin(self, path: str) -> FileOrigin: ...
+    def origin(self, path: str) -> FileOrigin:
+        """Return the origin of a file, or of a symbolic link itself."""
+        ...
+
+    def symlink(self, target: str, path: str) -> None:
+        """Create a symbolic link, in place of any regular file. An existing link stays."""
+        ...
 
     def read(self, handle: int, length: int, position: int) -> bytes:
         """Up to `length` bytes from `position`; fewer only at the end of the file."""
@@ -227,7 +233,12 @@ class HostDisk:
         return FileStatus((stat.st_dev, stat.st_ino), stat.st_size)
 
     def origin(self, path: str) -> FileOrigin:
-        return FileOrigin(os.stat(path).st_ino, platform.creation_time_ns(path))
+        return FileOrigin(os.lstat(path).st_ino, platform.creation_time_ns(path))
+
+    def symlink(self, target: str, path: str) -> None:
+        if not os.path.islink(path):
+            self.unlink(path)  # left by a copy that followed the link
+            os.symlink(target, path)
 
     def read(self, handle: int, length: int, position: int) -> bytes:
         """Read `length` bytes, continuing after short reads."""

@@ -2,6 +2,7 @@
 
     lock                                    flock and the owner's pid
     checkpoint, checkpoint.copy             recovery points, in two copies to survive corruption of one
+    origin                                  a symbolic link to `lock`; see `copy_detection`
     clean                                   the clean-shutdown marker
     wal/<sequence, 20 digits>.wal           the write-ahead log's files
     trash/<number>                          deleted logs that await removal
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 LOCK = "lock"
 CHECKPOINT = "checkpoint"
 CHECKPOINT_COPY = "checkpoint.copy"
+ORIGIN_LINK = "origin"
 CLEAN = "clean"
 WAL_DIRECTORY = "wal"
 TRASH_DIRECTORY = "trash"
@@ -52,6 +54,7 @@ RESERVED = frozenset(
         LOCK,
         CHECKPOINT,
         CHECKPOINT_COPY,
+        ORIGIN_LINK,
         CLEAN,
         WAL_DIRECTORY,
         TRASH_DIRECTORY,

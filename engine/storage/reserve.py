@@ -53,6 +53,7 @@ class ReservedDisk:
         self.size = disk.size
         self.status = disk.status
         self.origin = disk.origin
+        self.symlink = disk.symlink
         self.read = disk.read
         self.open_cached = disk.open_cached
         self.read_cached = disk.read_cached

@@ -32,6 +32,7 @@ from engine.storage.checkpoint import write_clean_marker
 from engine.storage.checkpointer import Checkpointer
 from engine.storage.config import StorageConfig
 from engine.storage.context import StorageContext
+from engine.storage.copy_detection import create_link
 from engine.storage.directory_lock import DirectoryLock
 from engine.storage.disk import Disk, HostDisk, error_of
 from engine.storage.epochs import EpochCache
@@ -341,6 +342,7 @@ class Storage:
             for name, _, _ in self.disk.list_directory(wal_directory)
             if layout.parse_numbered(name, "wal") is not None
         ]
+        await self.in_background(lambda: create_link(self.disk, self.directory))
         # A checkpoint that names a missing write-ahead file makes every log count as lost after a crash. If files really
         # are missing, the checkpoint must record that before a new file hides it.
         if self.report.wal_lost:

@@ -209,6 +209,9 @@ class SimulatedDisk:
         self.status(path)
         return FileOrigin(1, self.tree[path].created)
 
+    def symlink(self, target, path):
+        raise OSError(errno.EPERM, "no symbolic links")
+
     def read(self, handle, length, position):
         return bytes(self.handles[handle].data[position : position + length])
 

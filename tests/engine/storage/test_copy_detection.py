@@ -64,8 +64,15 @@ async def test_only_copied_files_are_a_copy_until_it_is_confirmed(tmp_path, comm
     assert [await observe(tmp_path / "data") for _ in range(2)] == [expected] * 2
 
 
-async def test_restoring_only_the_changed_files_after_a_crash_is_a_copy(tmp_path):
-    """rsync skips the checkpoint if none was written since the backup."""
+@pytest.mark.parametrize(
+    "restore",
+    [
+        "cp -a --remove-destination backup/wal backup/kafka crashed",  # like rsync, only the files that differ
+        "cp -a backup/. crashed",
+        "cp -r backup/. crashed",
+    ],
+)
+async def test_a_restore_without_a_checkpoint_since_the_backup_is_a_copy(tmp_path, restore):
     storage = await open_storage(tmp_path / "data")
     log = storage.create_log(1, TopicPartition("t", 0), TopicConfig())
     await append_durably(log, b"kept")
@@ -74,7 +81,7 @@ async def test_restoring_only_the_changed_files_after_a_crash_is_a_copy(tmp_path
     await append_durably(log, b"forgotten")
     shell("cp -al data crashed && cmp backup/checkpoint crashed/checkpoint", tmp_path)
     await storage.close()
-    shell("cp -a --remove-destination backup/wal backup/kafka crashed", tmp_path)
+    shell(f"rm -r data && {restore}", tmp_path)
     assert await observe(tmp_path / "crashed") == (True, True)
 
 
