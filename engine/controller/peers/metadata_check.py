@@ -48,7 +48,7 @@ METADATA_CONFLICT = Kind(
     name="metadata_conflict",
     area="broker",
     summary="broker {subject} does not start, because it has committed metadata that the cluster has lost",
-    fix=f"keep its data directory, which may hold the only copy of some topics, and {PROCEDURE}",
+    fix=f"keep its data directory, which may hold the only copy of some topics and records, and {PROCEDURE}",
     logger=logger,
     critical=True,
     explains=("nodes_down",),
@@ -194,7 +194,7 @@ class MetadataCheck:
             self.on_conflict(
                 f"this broker has committed cluster metadata that the controller leader, broker {peer}, lacks: the "
                 "other brokers were restored from a backup, or recovered without this one. Nothing was changed "
-                f"here, and this data directory may hold the only copy of some topics; {PROCEDURE}"
+                f"here, and this data directory may hold the only copy of some topics and records; {PROCEDURE}"
             )
 
     async def _when_cached(self, read: Callable[[_BatchBefore], T]) -> T:

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.chaos.recovery.hosts import MANUAL, RECORDS, TOPICS, Procedure, Site
+from tests.support.data.snapshots import snapshot
 from tests.support.machines.hosts import missing
 
 pytestmark = [
@@ -136,7 +137,7 @@ def take_snapshot(site, host):
     data, copy = host.broker.data_directory, host.directory / "snapshot"
     shutil.rmtree(copy, ignore_errors=True)
     with site.paused(host):
-        shutil.copytree(data, copy)
+        snapshot(data, copy)
 
     def restore():
         shutil.rmtree(data)
