@@ -282,9 +282,14 @@ class RegistryClient:
         data = None if body is None else json.dumps(body).encode()
 
         def send(address: str, allow_untrusted: bool) -> Json:  # noqa: FBT001 - the callback of HttpApi.first
-            return self._send(
-                address, method, path, data, read_only=read_only, allow_untrusted=allow_untrusted
-            )
+            try:
+                return self._send(
+                    address, method, path, data, read_only=read_only, allow_untrusted=allow_untrusted
+                )
+            except NotFound as error:
+                if self._context and path.startswith("/schemas/ids/"):  # a subject's name includes it
+                    error.message += f" in context {self._context}"
+                raise
 
         # Retrying is safe because requests are idempotent: registering a schema again returns the same id.
         response = retry(

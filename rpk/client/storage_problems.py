@@ -157,7 +157,8 @@ def describe_problem(problem: Json) -> StorageProblem:
         return StorageProblem(
             f"records of {_named(problem['partitions'])} cannot be read from the bucket",
             reason,
-            "consumers are blocked at these records: restore the object from a backup or an earlier version; if it is lost, move consumers "
+            "consumers are blocked at these records. If the cause has ended, the next read clears this. "
+            "Otherwise restore the object from a backup or an earlier version; if it is lost, move consumers "
             "past it (rpk group seek) or delete the records up to its end (rpk topic trim-prefix); "
             "neither works during a download: see the finding about that download in rpk doctor",
             is_fatal=True,

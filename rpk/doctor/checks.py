@@ -317,7 +317,8 @@ def _transforms(client: AdminClient) -> list[Finding]:
             WARNING,
             f"transform {each['name']} stopped",
             errors[0] + (f"; and {len(errors) - 1} more partitions" if len(errors) > 1 else ""),
-            "use rpk transform deploy with code that handles the record, or with --on-error skip",
+            "if a record failed, use rpk transform deploy with code that handles it, or with --on-error skip; "
+            "if its input was deleted, rpk transform resume continues without it",
             explains=warnings_of("transforms"),
         )
         for each in transforms

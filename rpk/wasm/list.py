@@ -93,7 +93,7 @@ def _report_stopped_and_paused(run: Run, transforms: list[dict[str, Any]]) -> No
             run.out.notice(f"{name} is paused: rpk transform resume {name}")
     if stopped:
         run.out.notice(
-            "a stopped transform retries automatically, and immediately after rpk transform deploy"
+            "a transform that failed on a record retries automatically, and immediately after rpk transform deploy"
         )
 
 

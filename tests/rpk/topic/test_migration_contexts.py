@@ -91,3 +91,10 @@ def test_a_context_that_changes_after_the_verification_is_compared(copied, monke
     monkeypatch.setattr(Cutover, "_check_deletions", change_context)
     assert "a different schema" in move.rpk(CUTOVER, status=1)
     assert is_closed(move)
+
+
+def test_a_missing_schema_id_names_the_context_that_was_searched(brokers, invoke):
+    registry = f"registry.hosts={brokers[0].registry_url}"
+    result = invoke("registry", "schema", "get", "--id", "1", "--schema-context", ".typo", "-X", registry)
+    assert result.status == 5
+    assert "in context .typo" in result.stderr

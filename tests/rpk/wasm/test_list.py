@@ -45,7 +45,7 @@ def test_list_prints_hints_for_failed_and_paused_transforms(invoke, monkeypatch)
     assert result.stderr.splitlines() == [
         "warning: bad stopped at in/0 offset 2, line 3: SyntaxError: no",
         "held is paused: rpk transform resume held",
-        "a stopped transform retries automatically, and immediately after rpk transform deploy",
+        "a transform that failed on a record retries automatically, and immediately after rpk transform deploy",
     ]
     monkeypatch.setattr("rpk.wasm.list.connect", lambda _: admin_with(("good", RUNNING)))
     assert invoke("transform", "list").stderr == ""
