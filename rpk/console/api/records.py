@@ -98,6 +98,12 @@ class TailEvent(TypedDict):
     unavailable: list[str]
 
 
+class OpenRecord(Details):
+    """A record, and the ID of the topic that it was read from."""
+
+    topic_id: str
+
+
 class ExportEvent(TypedDict):
     """The next part of the file, and the totals so far. The file is complete only if the stream ends without error.
 
@@ -248,20 +254,19 @@ def tail(call: Call, params: TailParams) -> Generator[TailEvent | None, None, No
             read, matched, report_s = 0, 0, time.monotonic() + REPORT_S
 
 
-def get_record(call: Call, params: RecordParams) -> Details:
+def get_record(call: Call, params: RecordParams) -> OpenRecord:
     """Return one record with its full key, value and headers."""
     decoder = Decoder.for_request(call.run, params)
     positions = [(params.partition, int(params.offset))]
     with Reader(call.run, params.topic, params.topic_id) as reader:
         (record,) = (each for each in reader.read_positions(positions) if each is not None)
         result = details(record, decoder)
-        result["topic_id"] = reader.topic_id
         try:
             for state in reader.states(positions).values():
                 result[state] = True
         except RpkError as error:
             result["transaction_error"] = error.message
-        return result
+        return {**result, "topic_id": reader.topic_id}
 
 
 def export(call: Call, params: ExportParams) -> Generator[ExportEvent | None, None, None]:

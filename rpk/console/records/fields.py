@@ -97,7 +97,6 @@ class Row(Summary):
 class Details(Summary):
     """A record in the record panel. `transaction_error` is set if the lookup of its transaction state failed."""
 
-    topic_id: NotRequired[str]
     key: FullField | None
     value: FullField | None
     headers: list[Header]

@@ -42,7 +42,7 @@ interface Queries {
     partition: number;
     size: number;
     timestamp: string;
-    topic_id?: string;
+    topic_id: string;
     transaction_error: string | null;
     value: {
       base64: string;
