@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import re
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from rpk.out.errors import RpkError
 
 CLUSTER_COMMANDS = (
     "benchmark", "cluster", "console", "debug", "doctor", "group", "redpanda admin", "registry", "security", "topic",
@@ -44,6 +47,12 @@ class Selection(NamedTuple):
         if self.local_name:
             advice = re.sub(_CONTAINER_COMMAND, lambda found: f"{found[0]} --name {self.local_name}", advice)
         return advice
+
+    def apply_to_error(self, error: RpkError) -> None:
+        """Make the commands in the hint of an error select this cluster, which raised it."""
+        if error.hint:
+            error.hint = self.applied_to(error.hint)
+            error.commands = tuple(map(self.applied_to, error.commands))
 
     def command(self, *arguments: str) -> str:
         """Return the shell command that runs rpk with `arguments` against this cluster."""

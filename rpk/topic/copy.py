@@ -137,7 +137,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
     from rpk.client.schema_contexts import TopicContexts
     from rpk.topic.collector import infrequent_gc
     from rpk.topic.copy_configs import is_held
-    from rpk.topic.copy_destination import Destination, topic_command
+    from rpk.topic.copy_destination import Destination
     from rpk.topic.copy_schemas import SchemaCheck
     from rpk.topic.copy_session import CopySession
     from rpk.topic.copy_transform import on_write_transform
@@ -156,7 +156,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
                 f"topic {source} is itself an unfinished copy",
                 cause="it may lack records and configs of its source",
                 hint="finish it by running its rpk topic copy again, or accept it as it is: "
-                f"{topic_command(run, 'alter-config', source)} --set retention.ms=-1",
+                f"{run.settings.selection.command('topic', 'alter-config', source)} --set retention.ms=-1",
                 name="SOURCE_INCOMPLETE",
             )
         same_cluster = target is run or _is_same_cluster(client, target_client, topic)
@@ -173,7 +173,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
                 f"the new topic {dest} would lack the on-write transform {transform.name} of {source}",
                 cause="records from before its deployment, and those produced later, would be stored unmasked",
                 hint=f"run {destination.command('create')} -p {len(topic.partitions)}, deploy the transform on it if it "
-                "needs one (rpk transform deploy FILE --name NAME --on-write TOPIC), and copy again",
+                f"needs one ({destination.deploy_command(dest)}), and copy again",
                 name="DESTINATION_CONFLICT",
             )
         contexts, target_contexts = TopicContexts(run), TopicContexts(target)

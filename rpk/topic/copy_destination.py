@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from engine.model.topic_name import SCHEMAS
@@ -45,12 +44,6 @@ def _accepted(
     return {name: text for name, text in requested.items() if name not in rejected}, rejected
 
 
-def topic_command(run: Run, verb: str, name: str) -> str:
-    """Return the start of an `rpk topic` command for a topic of the run's cluster, for hints."""
-    profile = run.settings.profile
-    return f"rpk topic {verb} {name}" + (f" --profile {shlex.quote(profile)}" if profile else "")
-
-
 class Destination:
     """The destination topic. Call `prepare` first, which changes nothing. In a dry run, no method changes anything."""
 
@@ -85,7 +78,12 @@ class Destination:
 
     def command(self, verb: str) -> str:
         """Return the start of an `rpk topic` command for this topic, for hints."""
-        return topic_command(self.run, verb, self.name)
+        return self.run.settings.selection.command("topic", verb, self.name)
+
+    def deploy_command(self, topic: str = "TOPIC") -> str:
+        """Return the command that deploys an on-write transform in this topic's cluster, for hints."""
+        arguments = "transform", "deploy", "FILE", "--name", "NAME", "--on-write", topic
+        return self.run.settings.selection.command(*arguments)
 
     @property
     def start_over(self) -> str:
@@ -94,7 +92,7 @@ class Destination:
             return "copy to a new topic (to mask records, deploy an on-write transform on it first)"
         return (
             f"create a new topic with the source's partition count, deploy the code of {self.transform.name} on it "
-            "(rpk transform deploy FILE --name NAME --on-write TOPIC), and only then copy to it"
+            f"({self.deploy_command()}), and only then copy to it"
         )
 
     def prepare(self, source: Topic, configs: Mapping[str, Config], *, same_cluster: bool) -> None:

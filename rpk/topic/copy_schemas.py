@@ -17,17 +17,27 @@ from engine.model.topic_config import SCHEMA_CONTEXT
 from rpk.client.net.broken_connection import WireError
 from rpk.client.records.raw_records import RawRecord, key_and_value, payload_fields
 from rpk.client.registry import RegistryClient, connect
-from rpk.client.schema_contexts import DEFAULT_CONTEXT, TopicContexts
+from rpk.client.schema_contexts import TopicContexts
 from rpk.client.schema_definitions import comparable, schema_of, unformatted
 from rpk.config.address_sources import REGISTRY
 from rpk.config.run import Run
-from rpk.out.errors import NotFound, OperationFailed, RpkError
+from rpk.config.settings import Settings
+from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
 
 LOOKUPS_MAX = 1_000
 """Binary data can resemble any number of ids. After this many, only those that the source lists are looked up."""
 _PREFIX_BYTES = 5
 _HEADER_SUFFIX = b"_schema_id"
 _SKIP = "--skip-schema-check copies the records without this check"
+
+
+def moving_steps(section: str, destination: Settings) -> str:
+    """Return the advice that moves a section of a cluster file from the current cluster to another."""
+    file = f"{section}.yaml"
+    return (
+        f"to move the {section}, run rpk cluster export --only {section} -f {file}; remove its cluster_id line; "
+        f"then run {destination.selection.command('cluster', 'apply', '-f', file)}"
+    )
 
 
 class SchemaCheck:
@@ -111,18 +121,23 @@ class SchemaCheck:
         if at_destination != at_source:
             found = "no schema" if at_destination is None else "a different schema"
             cause = f"the destination Schema Registry has {found} with that ID"
-            flag = (
-                "" if destination_context == DEFAULT_CONTEXT else f" --schema-context {destination_context}"
-            )
-            # A GUID is a digest of the stored text, which an import may format differently.
-            remedy = (
-                f"import the schema with its ID (rpk registry mode set --mode IMPORT{flag}, then rpk registry schema create --id {number}{flag})"
-                if isinstance(number, int)
-                else "copy the topic _schemas first, which keeps the GUIDs"
-            )
+            settings = self.destination.run.settings
             if source_context != destination_context:
                 cause += f" in the topic's context '{destination_context}'"
-                remedy = f"use a destination topic with {SCHEMA_CONTEXT}={source_context}, or {remedy}"
+                remedy = f"use a destination topic with {SCHEMA_CONTEXT}={source_context}"
+            elif not isinstance(number, int):
+                # A GUID is a digest of the stored text, which an import may format differently.
+                remedy = "copy the topic _schemas first, which keeps the GUIDs"
+            elif at_destination is None:
+                remedy = moving_steps("schemas", settings)
+            else:
+                produce = settings.selection.command(
+                    "topic", "produce", "DEST", "-f", "json", "--schema-id", "topic"
+                )
+                remedy = (
+                    "an ID cannot be reassigned, so register the schema in the destination and encode the records "
+                    f"again: rpk topic consume SOURCE -o :end --use-schema-registry=value -f json | {produce}"
+                )
             raise OperationFailed(
                 f"records use schema ID {number}, which consumers of the destination could not decode correctly",
                 cause=cause,
@@ -139,6 +154,11 @@ class SchemaCheck:
             yield
         except RpkError as error:
             error.message = f"cannot check schema ID {number} at the {side}: {error.message}"
+            if isinstance(error, AuthError) and error.hint:
+                (self.source if side == "source" else self.destination).run.settings.selection.apply_to_error(
+                    error
+                )
+                raise
             error.hint = f"check that registry, and registry.hosts in the {side} profile; if the records have no schemas, {self._alternative}"
             raise
 

@@ -205,6 +205,7 @@ class CopySession:
                     self._interrupt.end()
                     yield chunk
             except RpkError as error:
+                run.settings.selection.apply_to_error(error)
                 if error.name != "OFFSET_OUT_OF_RANGE":
                     raise
                 raise OperationFailed(

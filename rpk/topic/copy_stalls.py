@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import time
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -109,14 +108,13 @@ class Stalls:
         if delay_ms and (self._out.is_attended or total_ms >= THROTTLED_S * 1000):
             settings = client.settings
             # No other quota takes precedence over one for a user and a client ID.
-            command = ["rpk", "cluster", "quotas", "alter", "--add", f"{quota}=1000000000"]
+            command = ["cluster", "quotas", "alter", "--add", f"{quota}=1000000000"]
             command += ["--name", f"user={client.principal.partition(':')[2]}"]
             command += ["--name", f"client-id={settings.client_id}"]
-            command += ["--profile", settings.profile] if settings.profile else []
             self._warn(
                 quota,
                 f"a quota of the {cluster} throttles the copy by {delay_ms / 1000:.1f} s per request; "
-                f"to exempt the copy from {quota}, run {shlex.join(command)}",
+                f"to exempt the copy from {quota}, run {settings.selection.command(*command)}",
             )
 
     def _warn(self, cause: object, text: str) -> None:

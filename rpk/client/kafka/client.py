@@ -268,7 +268,8 @@ class KafkaClient:
         """Describe the permissions that a request needs, such as `topic=("describe", name)`, for
         authorization errors.
         """
-        return RequiredAcls(self.principal, needed, self.settings.client_address)
+        settings = self.settings
+        return RequiredAcls(self.principal, needed, settings.client_address, settings.selection.applied_to)
 
     def brokers(self) -> dict[int, Broker]:
         """Return the brokers by id, from cached metadata if possible."""
@@ -384,19 +385,29 @@ class KafkaClient:
             else:
                 self.rotate_bootstrap()
 
-        result = retry(
-            attempt,
-            action,
-            self.deadline,
-            should_retry=lambda error: (
-                error.retryable and self._has_connected and not isinstance(error, BrokerSilent)
-            ),
-            between=between,
-            debug=self.debug,
-            waiting=self.waiting,
-        )
+        try:
+            result = retry(
+                attempt,
+                action,
+                self.deadline,
+                should_retry=lambda error: (
+                    error.retryable and self._has_connected and not isinstance(error, BrokerSilent)
+                ),
+                between=between,
+                debug=self.debug,
+                waiting=self.waiting,
+            )
+        except RpkError as error:
+            self._select_cluster([error])
+            raise
         self.deadline.progress(action)
         return result
+
+    def _select_cluster(self, results: Iterable[object]) -> None:
+        """Make the hints of the errors among `results` select this cluster, since a copy has two."""
+        for each in results:
+            if isinstance(each, RpkError):
+                self.settings.selection.apply_to_error(each)
 
     def change(
         self, send: Callable[[Connection], T], action: str, check: str, *, is_dry_run: bool = False
@@ -408,11 +419,15 @@ class KafkaClient:
         from rpk.client.unknown_outcome import Change
 
         change = Change(action, check, is_dry_run=is_dry_run)
-        with change.explained():
-            result = self.retry(lambda: send(change.sent_on(self.controller())), action)
-        change.explain(
-            result.values() if isinstance(result, dict) else result if isinstance(result, list) else ()
-        )
+        try:
+            with change.explained():
+                result = self.retry(lambda: send(change.sent_on(self.controller())), action)
+        except RpkError as error:
+            self._select_cluster([error])
+            raise
+        items = result.values() if isinstance(result, dict) else result if isinstance(result, list) else ()
+        change.explain(items)
+        self._select_cluster(items)
         return result
 
     def retry_each(
@@ -450,6 +465,7 @@ class KafkaClient:
             if not results:
                 raise
             results.update({key: error for key in left if key not in results})
+        self._select_cluster(results.values())
         return results
 
     def new_connection(self, address: str) -> Connection:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, TransientError
 
@@ -88,10 +88,17 @@ class RequiredAcls:
     also suffices.
     """
 
-    __slots__ = ("host", "needed", "principal")
+    __slots__ = ("for_cluster", "host", "needed", "principal")
 
-    def __init__(self, principal: str, needed: Mapping[str, tuple[str, str]], host: str = "") -> None:
-        """host: the address that the request came from, if known."""
+    def __init__(
+        self,
+        principal: str,
+        needed: Mapping[str, tuple[str, str]],
+        host: str = "",
+        for_cluster: Callable[[str], str] = str,
+    ) -> None:
+        """host: the address that the request came from, if known. for_cluster: makes a command select its cluster."""
+        self.for_cluster = for_cluster
         self.host = host
         self.principal = principal
         self.needed = needed
@@ -110,7 +117,7 @@ class RequiredAcls:
         where = f" (from {self.host})" if self.host else ""
         return (
             f"{self.principal} may not {operation} {resource}{where}",
-            granting_command(self.principal, operation, kind, name),
+            self.for_cluster(granting_command(self.principal, operation, kind, name)),
         )
 
 

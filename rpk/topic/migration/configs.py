@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from rpk.client.kafka.client import KafkaClient
+    from rpk.out.selection import Selection
     from rpk.topic.copy_configs import Configs
 
 
@@ -125,13 +126,14 @@ def _describe(client: KafkaClient, names: Sequence[str]) -> dict[str, Configs]:
     return {topic: {each.name: each for each in configs} for topic, configs in described.items()}
 
 
-def check_remaining(found: Sequence[Difference]) -> None:
+def check_remaining(found: Sequence[Difference], destination: Selection) -> None:
     """Raise OperationFailed if a difference that remains would delete records, or admit invalid ones."""
     if losses := [each for each in found if each.deletes_records and not each.is_corrected]:
         raise OperationFailed(
             "the destination would delete records that the source keeps",
             cause="; ".join(sentences(losses, dry_run=False)),
-            hint="give both topics the same value with rpk topic alter-config, and run the command again",
+            hint=f"give both topics the same value with {destination.command('topic', 'alter-config')} in the "
+            "destination or rpk topic alter-config in the source, and run the command again",
             name="DESTINATION_CONFLICT",
         )
     if unchecked := [each for each in found if each.skips_validation and not each.is_corrected]:

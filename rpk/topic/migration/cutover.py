@@ -17,7 +17,7 @@ from rpk.topic.migration.groups import commit_offsets, read_groups
 from rpk.topic.migration.importer import raise_first
 from rpk.topic.migration.obstacles import Obstacle, missing_transforms, refuse
 from rpk.topic.migration.omissions import omissions
-from rpk.topic.migration.topics import extents, import_sources
+from rpk.topic.migration.topics import extents, forced_cutover, import_sources
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -122,7 +122,8 @@ class Cutover:
         if unknown := {key[0] for key, each in final.items() if isinstance(each, RpkError)}:
             raise OperationFailed(
                 f"the topics were cut over, but the source's {_named(unknown)} could not be checked for later records",
-                hint="compare the end offsets of both clusters with rpk topic describe -p, before clients write",
+                hint="before clients write, compare the end offsets of rpk topic describe TOPIC -p and "
+                + self._target.settings.selection.command("topic", "describe", "TOPIC", "-p"),
                 name="SOURCE_CHANGED",
             )
         if late := {
@@ -170,7 +171,7 @@ class Cutover:
         )
         for each in configs.sentences((each for each in found if each.is_corrected), dry_run=dry_run):
             self._run.out.notice(each)
-        configs.check_remaining(found)
+        configs.check_remaining(found, self._target.settings.selection)
         remaining = (each for each in found if not each.is_corrected)
         self._different_configs = list(configs.sentences(remaining, dry_run=dry_run))
         importer.renew()
@@ -240,7 +241,7 @@ class Cutover:
         if deleted := self._importer.topics.deleted:
             yield (
                 f"topic {', '.join(sorted(deleted))} was deleted in the source, and is not cut over: delete its copy, "
-                "or keep it with rpk topic cutover NAME --force"
+                f"or keep it with {forced_cutover('NAME', self._target.settings)}"
             )
         for role, cause in self._denials.unchecked_roles.items():
             yield f"role {role} has a DENY ACL, but its members were not compared: {cause}"

@@ -14,7 +14,7 @@ from rpk.client.kafka.acls import EVERY_ACL, Acl
 from rpk.client.kafka.addresses import is_acl_host, normalized
 from rpk.out.errors import AuthError, NotFound, RpkError
 from rpk.out.wording import listed
-from rpk.topic.migration.obstacles import Obstacle, command_line
+from rpk.topic.migration.obstacles import Obstacle
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Iterator
@@ -138,7 +138,7 @@ class Denials:
             *(() if denial.resource_type == "cluster" else (name,)),
             *(("--resource-pattern-type", "prefixed") if denial.pattern == "prefixed" else ()),
         ]
-        step = command_line(self._target, "security", "acl", "create", *arguments)
+        step = self._target.settings.selection.command("security", "acl", "create", *arguments)
         return Obstacle(
             f"the destination lacks the ACL that denies {principal} {denial.operation} on {denial.resource_type} {name}",
             step if is_supported else f"create a role with the members of {principal}, and run {step}",
@@ -159,7 +159,9 @@ class Denials:
             steps = [*create, ("assign", role, "--principal", ",".join(missing))]
             yield Obstacle(
                 f"role {role} has a DENY ACL, but lacks {listed(missing)} in the destination",
-                " && ".join(command_line(self._target, "security", "role", *each) for each in steps),
+                " && ".join(
+                    self._target.settings.selection.command("security", "role", *each) for each in steps
+                ),
             )
 
 

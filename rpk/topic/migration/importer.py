@@ -106,7 +106,7 @@ class Importer:
         for (name, index), original in originals.items():
             if original.end < (end := copies[name, index].end) and name in self.topics.active:
                 cause = f"partition {index} of the source was truncated to offset {original.end}, and the copy ends at {end}"
-                self.topics.stop(name, source_changed(name, cause))
+                self.topics.stop(name, source_changed(name, cause, self.destination.settings))
         failed = () if dry_run else self._follow_trims(originals, copies)
         self.originals = {
             key: originals[key] for key in self.topics.partitions if key in originals and key not in failed

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.out.errors import OperationFailed
@@ -23,12 +22,6 @@ class Obstacle(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.problem}; {self.step}"
-
-
-def command_line(run: Run, *arguments: str) -> str:
-    """Return an rpk command for the run's cluster."""
-    profile = run.settings.profile
-    return shlex.join(("rpk", *arguments, *(("--profile", profile) if profile else ())))
 
 
 def refuse(obstacles: Iterable[Obstacle]) -> None:
@@ -52,5 +45,7 @@ def missing_transforms(target: Run, importer: Importer) -> Iterator[Obstacle]:
         name = required[topic].name
         yield Obstacle(
             f"topic {topic} lacks the on-write transform {name} in the destination, so it would store the originals",
-            command_line(target, "transform", "deploy", "FILE", "--name", name, "--on-write", topic),
+            target.settings.selection.command(
+                "transform", "deploy", "FILE", "--name", name, "--on-write", topic
+            ),
         )

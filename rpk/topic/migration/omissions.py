@@ -13,6 +13,7 @@ from rpk.client.kafka.addresses import normalized
 from rpk.client.users import Users
 from rpk.out.errors import RpkError
 from rpk.out.wording import listed
+from rpk.topic.copy_schemas import moving_steps
 from rpk.topic.migration.denials import effective_acls
 from rpk.topic.migration.topics import SCHEMAS_TOPIC, belongs_to_brokers, extents, import_sources
 
@@ -20,7 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from rpk.config.run import Run
-    from rpk.topic.migration.importer import Importer
+    from rpk.topic.copy_schemas import moving_steps
+from rpk.topic.migration.importer import Importer
 
 
 def omissions(run: Run, target: Run, importer: Importer) -> Iterator[str]:
@@ -72,7 +74,7 @@ def _subjects(run: Run, target: Run) -> Iterator[str]:
     if not run.settings.is_default("registry.hosts"):
         with registry.connect(run) as old, registry.connect(target) as new:
             if missing := set(old.subjects()).difference(new.subjects()):
-                yield f"the destination lacks subject {listed(sorted(missing))}; use rpk cluster export and apply"
+                yield f"the destination lacks subject {listed(sorted(missing))}; {moving_steps('schemas', target.settings)}"
 
 
 def _transforms(run: Run, target: Run, importer: Importer) -> Iterator[str]:
@@ -92,13 +94,14 @@ def _transforms(run: Run, target: Run, importer: Importer) -> Iterator[str]:
 def _access(target: Run, importer: Importer) -> Iterator[str]:
     acls = effective_acls(importer.source)
     if acls and (missing := acls - effective_acls(importer.destination)):
-        yield f"the destination lacks {len(missing)} Kafka ACL(s); move them with rpk cluster export and apply"
+        yield f"the destination lacks {len(missing)} Kafka ACL(s); {moving_steps('acls', target.settings)}"
     names = {
         name for each in acls for kind, _, name in [(each.principal or "").partition(":")] if kind == "User"
     }
     names = {name for name in names if not user_name_error(name)}  # a certificate's subject has no password
     if names and (absent := names - {"*", "ANONYMOUS", *Users(target, kafka_only=True).names()}):
-        yield f"{listed(sorted(absent))} has ACLs, but no password in the destination: rpk security user create NAME"
+        create = target.settings.selection.command("security", "user", "create", "NAME")
+        yield f"{listed(sorted(absent))} has ACLs, but no password in the destination: {create}"
 
 
 def _quotas(importer: Importer) -> Iterator[str]:
@@ -107,4 +110,5 @@ def _quotas(importer: Importer) -> Iterator[str]:
         if different := [
             entity for entity, limits in old.items() if new.get(normalized("quotas", entity)) != limits
         ]:
-            yield f"the destination lacks {len(different)} client quota(s); move them with rpk cluster export and apply"
+            steps = moving_steps("quotas", importer.destination.settings)
+            yield f"the destination lacks {len(different)} client quota(s); {steps}"

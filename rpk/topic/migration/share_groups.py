@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from rpk.client.kafka.configs import GROUP, SET, Change
 from rpk.out.errors import results_or_raise
-from rpk.topic.migration.obstacles import Obstacle, command_line
+from rpk.topic.migration.obstacles import Obstacle
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -49,7 +49,7 @@ def redeliveries(run: Run, source: Groups, extents: Mapping[TopicPartition, Exte
                     starts.append(f"{key[0]}/{key[1]}={start}")
                     finished += count
         if starts:
-            seek = command_line(run, "group", "seek", name, "--to-offset", ",".join(starts))
+            seek = run.settings.selection.command("group", "seek", name, "--to-offset", ",".join(starts))
             yield Obstacle(
                 f"share group {name} would get {finished} finished record(s) again, because they follow its start offset",
                 f"let its consumers finish all records in the source, or accept the redelivery with {seek}",
@@ -64,7 +64,7 @@ def conflicts(
         if (name in source.shared) != (name in destination.shared):
             yield Obstacle(
                 f"group {name} is a share group in only one of the clusters",
-                command_line(target, "group", "delete", name),
+                target.settings.selection.command("group", "delete", name),
             )
         # A share consumer that was started early has skipped the backlog, since it starts at the end by default.
         elif name in source.shared and (
@@ -80,8 +80,8 @@ def conflicts(
             offsets = ",".join(f"{topic}/{index}={offset}" for (topic, index), offset in ahead.items())
             yield Obstacle(
                 f"share group {name} has a later start offset in the destination, so it would skip records",
-                f"use the source's with {command_line(target, 'group', 'offset-delete', name, *topics)}, "
-                f"or the destination's with {command_line(run, 'group', 'seek', name, '--to-offset', offsets)}",
+                f"use the source's with {target.settings.selection.command('group', 'offset-delete', name, *topics)}, "
+                f"or the destination's with {run.settings.selection.command('group', 'seek', name, '--to-offset', offsets)}",
             )
 
 
@@ -108,7 +108,9 @@ def copy_configs(target: Run, importer: Importer, source: Groups, *, dry_run: bo
             obstacles.append(
                 Obstacle(
                     f"the destination rejects {config.name}={config.value} of share group {name}: {error.cause}",
-                    command_line(target, "group", "alter-config", name, "--set", f"{config.name}=VALUE"),
+                    target.settings.selection.command(
+                        "group", "alter-config", name, "--set", f"{config.name}=VALUE"
+                    ),
                 )
             )
     return obstacles

@@ -6,6 +6,7 @@ All state is in the destination: a topic's `import.source` config, and its end o
 from __future__ import annotations
 
 import re
+import shlex
 from typing import TYPE_CHECKING
 
 from engine.model.topic_properties import IMPORT_SOURCE
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.model import Topic, TopicPartition
     from rpk.config.run import Run
+    from rpk.config.settings import Settings
 
 SCHEMAS_TOPIC = "_schemas"
 _BROKER_TOPICS = re.compile(
@@ -64,12 +66,19 @@ def extents(client: KafkaClient, keys: Collection[TopicPartition]) -> dict[Topic
     }
 
 
-def source_changed(topic: str, change: str) -> RpkError:
+def forced_cutover(topic: str, destination: Settings) -> str:
+    """Return the command that makes a copy writable as it is."""
+    return shlex.join(
+        ("rpk", "topic", "cutover", topic, "--force", "--to-profile", destination.profile or "NAME")
+    )
+
+
+def source_changed(topic: str, change: str, destination: Settings) -> RpkError:
     """Return the error for a copy that no longer is a prefix of its source."""
     return OperationFailed(
         f"the copy of {topic} has stopped",
         cause=change,
-        hint=f"delete {topic} in the destination and copy it again, or keep it with rpk topic cutover {topic} --force",
+        hint=f"delete {topic} in the destination and copy it again, or keep it with {forced_cutover(topic, destination)}",
         name="SOURCE_CHANGED",
     )
 
@@ -129,7 +138,10 @@ class TopicSet:
             elif isinstance(original, RpkError):
                 if name in sources and original.code == UNKNOWN_TOPIC_OR_PARTITION:
                     self.deleted.add(name)
-                    self.stop(name, source_changed(name, "the topic was deleted in the source"))
+                    self.stop(
+                        name,
+                        source_changed(name, "the topic was deleted in the source", self._target.settings),
+                    )
                 else:
                     self.stop(name, original)
             elif name in copies or name not in self.active:  # a vanished copy fails in its partitions
@@ -161,7 +173,7 @@ class TopicSet:
                 name="DESTINATION_CONFLICT",
             )
         elif source != identity:
-            raise source_changed(name, "the source topic was recreated")
+            raise source_changed(name, "the source topic was recreated", self._target.settings)
         elif present < count:
             error = self._destination.topics.set_partitions({name: count}, validate_only=dry_run)[name]
             if error is not None and error.name != "INVALID_PARTITIONS":  # another copy was faster

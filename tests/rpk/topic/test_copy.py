@@ -15,6 +15,7 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource
 
+from rpk.client.kafka.errors import broker_error, error_code
 from rpk.client.kafka.topics import CreatedTopic, Topics
 from rpk.client.records.batch_producer import BatchProducer
 from rpk.out.errors import OperationFailed
@@ -628,3 +629,28 @@ def test_the_documented_backup_restores_the_same_records(rpk, here):
     for script, topic in ((backup, "mixed"), (restore, name)):
         subprocess.run(["bash", "-ec", re.sub(r" orders ", f" {topic} ", script)], check=True, timeout=100)
     assert contents(here.bootstrap, name) == contents(here.bootstrap, "mixed")
+
+
+def test_the_hint_for_a_missing_schema_moves_it_to_the_destination(rpk):
+    source = rpk.topic()
+    Path("moved.avsc").write_text('{"type":"record","name":"Moved","fields":[{"name":"a","type":"int"}]}')
+    rpk(f"registry mode set {source}-value --mode IMPORT")
+    rpk(f"registry schema create {source}-value --schema moved.avsc --id 90001 --schema-version 1")
+    rpk(f"registry mode reset {source}-value")
+    rpk.produce(source, '{"a":1}\n', "--schema-id topic")
+    hint = json.loads(rpk(f"topic copy {source} {source} --to-profile there --format json", 1).stderr)["hint"]
+    assert re.findall(r"rpk [^;]*", hint) == [
+        "rpk cluster export --only schemas -f schemas.yaml",
+        "rpk cluster apply -f schemas.yaml --profile there",
+    ]
+
+
+def test_an_error_of_the_destination_names_its_profile(rpk, monkeypatch):
+    def denied(client, names, **_):
+        required = client._client.required_acls(topic=("create", "copy"))
+        raise broker_error(error_code("TOPIC_AUTHORIZATION_FAILED"), "denied", required_acls=required)
+
+    source = rpk.topic()
+    monkeypatch.setattr(Topics, "create", denied)
+    stderr = rpk(f"topic copy {source} copy --to-profile there", 4).stderr
+    assert "hint: rpk --profile there security acl create " in stderr

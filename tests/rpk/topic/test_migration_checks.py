@@ -7,6 +7,7 @@ import pytest
 
 from rpk.client.kafka.acls import Acl
 from rpk.client.kafka.groups import Committed
+from rpk.out.selection import Selection
 from rpk.topic.copy_reader import Extent
 from rpk.topic.copy_stalls import Stalls
 from rpk.topic.migration import key_set
@@ -66,7 +67,9 @@ def test_a_share_group_without_lag_starts_at_the_end(lag, start):
 def test_a_script_is_warned_of_a_quota_once_its_delays_add_up():
     warnings = []
     stalls = Stalls(SimpleNamespace(is_attended=False, warning=warnings.append))
-    client = SimpleNamespace(principal="User:app", settings=SimpleNamespace(client_id="rpk", profile=""))
+    client = SimpleNamespace(
+        principal="User:app", settings=SimpleNamespace(client_id="rpk", selection=Selection())
+    )
     for expected in (0, 1):
         stalls.throttled(client, "destination", "producer_byte_rate", 12_000)
         assert len(warnings) == expected
