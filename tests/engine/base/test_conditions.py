@@ -50,6 +50,7 @@ def test_a_condition_keeps_its_start_and_its_latest_cause_until_it_is_cleared(cl
         1_000,
         995,
         2,
+        "",
     )
     LASTING.clear("other")
     assert subjects() == ["orders"]
