@@ -78,7 +78,8 @@ def test_a_seek_does_not_wait_for_a_partition_leader(rpk, new_topic, invoke, mon
         lookups.append(keys)
         return Leaders({}, dict.fromkeys(keys, TransientError("no leader")), frozenset(), frozenset())
 
-    for module in ("rpk.client.kafka.leaders", "rpk.group.seek"):
+    # In this order, because a first import of the command would keep the patched function.
+    for module in ("rpk.group.seek", "rpk.client.kafka.leaders"):
         monkeypatch.setattr(f"{module}.find_leaders", leaderless)
     monkeypatch.setenv("RPK_BROKERS", rpk.environment["RPK_BROKERS"])
     result = invoke("group", "seek", topic, "--allow-new-topics", "--to-offset", f"{topic}/0=0")
