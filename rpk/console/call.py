@@ -112,13 +112,13 @@ def advice(fix: str | Fix) -> str:
     return str(fix)
 
 
-def error_json(error: RpkError) -> Mapping[str, str | None]:
+def error_json(error: RpkError, for_cluster: Callable[[str], str] = str) -> Mapping[str, str | None]:
     """Convert an error to the JSON form that the page displays."""
     return {
         "name": error.name,
         "message": error.message,
         "cause": error.cause,
-        "hint": advice(error.fix) or None,
+        "hint": for_cluster(advice(error.fix)) or None,
     }
 
 

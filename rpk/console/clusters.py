@@ -47,7 +47,7 @@ class Cluster:
                 own["pass"] = "token:" + login.password.removeprefix("token:")
             values |= {name: Value(text, "the console login") for name, text in own.items()}
         settings = Settings(values, profile=self.settings.profile)
-        settings.local_cluster = self.settings.local_cluster
+        settings.local_cluster, settings.selection = self.settings.local_cluster, self.settings.selection
         return settings
 
 

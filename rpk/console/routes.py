@@ -23,7 +23,7 @@ from rpk.console.api.table import CHANGES, QUERIES, STREAMS
 from rpk.console.call import Call, Name, Params, error_json
 from rpk.console.clusters import Cluster, Clusters
 from rpk.console.plans import Plans
-from rpk.console.workers import EventStream, Workers, as_error
+from rpk.console.workers import Events, EventStream, Workers, as_error
 from rpk.out.errors import AuthError, NotFound, RpkError, TransientError, UsageError
 
 SESSION_HEADER = "x-rpk-session"
@@ -153,7 +153,9 @@ class Api:
             )
 
         workers = self._tails if isinstance(params, TailParams) else self._reads
-        return EventStream(workers, operation(call, params), refusal, login.user if login else None)
+        return EventStream(
+            workers, _with_own_hints(call, operation(call, params)), refusal, login.user if login else None
+        )
 
     async def _plan(self, request: Request) -> Response:
         session, cluster, call, raw = await self._open(request)
@@ -214,14 +216,22 @@ class Api:
             )
         else:
             raise _not_logged_in(cluster)
+        request.state.for_cluster = call.run.for_cluster
         return session, cluster, call, bytes(envelope.params)
 
 
-async def error_response(_request: Request, failure: Exception) -> Response:
+async def error_response(request: Request, failure: Exception) -> Response:
     """Respond with an error in the JSON form that the page displays."""
     error = as_error(failure)
     status = _STATUS_BY_NAME.get(error.name) or _STATUS_BY_EXIT_CODE.get(error.exit_code, 409)
-    return _json({"error": error_json(error)}, status)
+    return _json({"error": error_json(error, getattr(request.state, "for_cluster", str))}, status)
+
+
+def _with_own_hints(call: Call, events: Events) -> Events:
+    try:
+        yield from events
+    except RpkError as error:
+        yield {"error": error_json(error, call.run.for_cluster)}
 
 
 def _not_logged_in(cluster: Cluster) -> AuthError:

@@ -58,9 +58,13 @@ def command(
     seconds = parse_duration(duration, option_name="--for")
     with connect(run, timeout_s=run.timeout_s() + seconds) as client:
         history, causes = diagnose(run, client, group, seconds)
+    causes, refused = (
+        [each._replace(fix=run.for_cluster(each.fix)) for each in found]
+        for found in (causes, refusals(history))
+    )
     bad = [each for each in causes if strict or each.severity == FATAL]
     written, read = history.rates
-    refused, catch_up_s = refusals(history), history.catch_up_s
+    catch_up_s = history.catch_up_s
     data = {
         "ok": not bad,
         "group": group,

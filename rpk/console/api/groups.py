@@ -165,7 +165,7 @@ def names(call: Call, _params: Params) -> GroupList:
                 "name": each.name,
                 "message": each.message,
                 "cause": each.cause,
-                "hint": advice(each.fix) or None,
+                "hint": call.run.for_cluster(advice(each.fix)) or None,
             }
             for each in errors
         ],
@@ -280,7 +280,7 @@ def why(call: Call, params: GroupParams) -> Diagnosis:
                 severity=each.severity,
                 finding=each.finding,
                 evidence=each.evidence,
-                fix=each.fix,
+                fix=call.run.for_cluster(each.fix),
             )
             for each in causes or diagnosis.refusals(seen)
         ],

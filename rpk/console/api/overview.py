@@ -299,7 +299,7 @@ def findings(call: Call, _params: Params) -> Health:
         diagnose(clients, local=find_local_cluster(run.environment, run.settings), namer=name_topics)
     )
     return {
-        "findings": [finding_row(each) for each in problems],
+        "findings": [finding_row(each.for_cluster(run.for_cluster)) for each in problems],
         "not_checked": [
             {"check": each.finding, "reason": each.evidence} for each in not_checked if each.area != "host"
         ],

@@ -266,5 +266,5 @@ def storage(call: Call, params: TopicParams) -> Storage:
             }
             for row in rows
         ],
-        "findings": [finding_row(each) for each in findings],
+        "findings": [finding_row(each.for_cluster(call.run.for_cluster)) for each in findings],
     }

@@ -12,6 +12,7 @@ from rpk.console.findings import finding_row
 from rpk.doctor.http_checks import registry_findings
 from rpk.out.errors import RpkError
 from rpk.out.fix import setting_fix
+from tests.support.brokers.console import ConsoleProcess, Refused
 
 IN_PROFILE = " (settings are in the console's profile)"
 
@@ -51,3 +52,12 @@ def test_registry_findings_name_no_flag():
     error = RpkError("plaintext", hint=setting_fix("set {}", "registry.tls.enabled=false"))
     (finding,) = registry_findings({"registry:8081": error}, 0)
     assert finding_row(finding)["fix"] == f"set registry.tls.enabled=false{IN_PROFILE}"
+
+
+@pytest.mark.integration
+def test_hints_carry_a_named_profile(environment):
+    with ConsoleProcess(environment, "--profile", "test") as console:
+        for request in lambda: console.query("topic", topic="none"), lambda: console.search(topic="none"):
+            with pytest.raises(Refused) as refused:
+                request()
+            assert "rpk --profile test topic list" in str(refused.value)
