@@ -16,7 +16,7 @@ from rpk.client.records.producer import (
     record_bytes,
 )
 from rpk.out.errors import OperationFailed, RpkError
-from rpk.topic.acknowledged import FAILURES_SHOWN_MAX, over_client_limit
+from rpk.topic.acknowledged import over_client_limit
 from rpk.topic.collector import infrequent_gc
 from rpk.topic.interrupt import Interrupt
 from rpk.topic.produce_limits import BATCH_HEADER_BYTES, TopicLimits
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from rpk.out.records.incoming import InputRecord, Reader
     from rpk.topic.produce_retention import RetentionCheck
 
+ROWS_SHOWN_MAX = 100
+"""How many bad records are listed. Reading stops at the next one that is invalid."""
 _BATCH_RECORDS_MAX = 10_000
 """librdkafka's batch.num.messages."""
 
@@ -64,40 +66,91 @@ class DryRun:
         self._read = 0
         self._rejected = 0
         self._first_failure: RpkError | None = None
+        self._first_invalid: RpkError | None = None
+        """The first error that would stop a real run, which decides the exit status."""
+        self._problems: list[str] = []
+        self._unusable: set[str] = set()
+        """The topics that are missing or accept no records. Each is reported once."""
 
     def check(self, reader: Reader) -> None:
         """Check all records of stdin. Raises RpkError if any would fail."""
         if self._defaults.topic is not None:
             self._topic(self._defaults.topic)
+        is_readable = True
         with Interrupt() as interrupt, infrequent_gc():
             source = InputStream(self._run.out.stdin, interrupt.wake_fd)
-            while not interrupt.signal_number and reader.error is None:
+            while not interrupt.signal_number and is_readable:
                 chunk = source.read(None)
                 if chunk is None:
                     continue
-                records = reader.feed(chunk) if chunk else reader.finish()
-                self._retention.check(records, self._read + 1)
-                for record in records:
-                    self._read += 1
-                    self._check_record(record)
+                is_readable = self._check_records(reader, reader.feed(chunk) if chunk else reader.finish())
                 self._check_batches()  # at every chunk, which bounds the memory
                 if not chunk:
                     break
             interrupt.end()
-        if reader.error is not None:
-            raise reader.error
+        self._report_problems(is_complete=is_readable)
         if not self._read:
             self._defaults.check_empty_input(reader)
-        if first := self._first_failure:
-            raise OperationFailed(
-                f"dry run: {self._rejected} of {self._read} records would not be produced",
-                cause=first.cause,
-                hint=first.hint,
-                name=first.name,
-            )
         topics = ", ".join(sorted(self._topics)) or "no topic"
         noun = "record" if self._read == 1 else "records"
         self._run.out.notice(f"dry run: {self._read} {noun} would be produced to {topics}")
+
+    def _report_problems(self, *, is_complete: bool) -> None:
+        """List the bad records, and raise the error that a real run would end with."""
+        invalid, out = self._first_invalid, self._run.out
+        if (first := invalid or self._first_failure) is None:
+            return
+        is_only_problem = first is invalid and self._rejected == 1
+        for problem in () if is_only_problem else self._problems:
+            out.notice(problem)
+        if not is_complete:
+            out.notice(f"dry run: the input after record {self._read} was not checked")
+        if is_only_problem:
+            raise first
+        message = f"dry run: {self._rejected} of {self._read} records would not be produced"
+        if len(self._problems) == ROWS_SHOWN_MAX < self._rejected:
+            message += f"; the first {ROWS_SHOWN_MAX} are listed"
+        error = OperationFailed(
+            message,
+            cause=str(first.as_json()["message"]) if first is invalid else first.cause,
+            hint=first.hint,
+            name=first.name,
+        )
+        if invalid is not None:
+            error.exit_code, error.code = invalid.exit_code, invalid.code
+        raise error
+
+    def _check_records(self, reader: Reader, records: list[InputRecord] | None) -> bool:
+        """Check the records and the reader's errors. Return whether the input after them can be checked."""
+        while records is not None:
+            for record in records:
+                self._read += 1
+                if self._defaults.topic_of(record) in self._unusable:
+                    self._rejected += 1
+                    continue
+                try:
+                    self._check_record(record)
+                except RpkError as error:
+                    if error.retryable:
+                        raise
+                    if not self._note_invalid(error):
+                        return False
+            if reader.error is None:
+                return True
+            self._read += 1
+            records = reader.resume() if self._note_invalid(reader.error) else None
+        return False
+
+    def _note_invalid(self, error: RpkError) -> bool:
+        """Note an error that would stop a real run. Return whether it was within the limit."""
+        self._first_invalid = self._first_invalid or error
+        return self._note(str(error.as_json()["message"]), 1)
+
+    def _note(self, problem: str, count: int) -> bool:
+        self._rejected += count
+        if has_room := len(self._problems) < ROWS_SHOWN_MAX:
+            self._problems.append(problem)
+        return has_room
 
     def _check_record(self, parsed: InputRecord) -> None:
         try:
@@ -109,6 +162,7 @@ class DryRun:
         except RpkError as error:
             with_record_number(error, self._read)
             raise
+        self._retention.check((parsed,), self._read)
         size_bytes, client_limit = record_bytes(record), self._options.record_bytes_max
         if (
             size_bytes > client_limit and record.get("timestamp") != 0
@@ -133,13 +187,12 @@ class DryRun:
         self._batches.clear()
 
     def _reject(self, number: int, topic: str, failure: RpkError, count: int = 1) -> None:
-        if self._rejected < FAILURES_SHOWN_MAX:
-            self._run.out.notice(f"record {number} would not be produced to {topic}: {failure.cause}")
-        self._rejected += count
+        self._note(f"record {number} would not be produced to {topic}: {failure.cause}", count)
         self._first_failure = self._first_failure or failure
 
     def _topic(self, name: str) -> tuple[Topic, TopicLimits]:
         if name not in self._topics:
+            self._unusable.add(name)
             topic = self._find_topic(name)
             with connect(self._run) as client:
                 limits = TopicLimits.describe(client, name, self._options.compression)
@@ -151,4 +204,5 @@ class DryRun:
             if limits.validates_schemas:
                 self._run.out.warning(f"topic {name} validates schema IDs, which a dry run does not check")
             self._topics[name] = topic, limits
+            self._unusable.remove(name)
         return self._topics[name]

@@ -104,6 +104,7 @@ class EncodingReader:
         self._topic_of = topic_of
         self._key = key
         self._read = 0
+        self._after_mismatch: list[InputRecord] | None = None
         self.fields = reader.fields
         self.error: InputError | None = None
 
@@ -112,6 +113,14 @@ class EncodingReader:
 
     def finish(self) -> list[InputRecord]:
         return self._encoded(self._reader.finish())
+
+    def resume(self) -> list[InputRecord] | None:
+        """Skip a record that does not match its schema or its format."""
+        records, self._after_mismatch = self._after_mismatch, None
+        if records is None and (records := self._reader.resume()) is None:
+            return None
+        self._read += 1
+        return self._encoded(records)
 
     def _encoded(self, records: list[InputRecord]) -> list[InputRecord]:
         encoded = []
@@ -125,6 +134,8 @@ class EncodingReader:
             except ValueError as error:
                 reason = f"the {side.side} does not match its schema: {error}"
                 self.error = InputError(reason, self._read + at + 1, line=record.get("line", 0))
+                self._read += at
+                self._after_mismatch = records[at + 1 :]
                 return encoded
         self._read += len(records)
         self.error = self._reader.error

@@ -8,7 +8,6 @@ import json
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 
 from rpk.out.byte_order_mark import MARK, TextDecoder
 from rpk.out.errors import UsageError
@@ -90,6 +89,9 @@ class CsvReader:
         """The names as the input spells them; empty if it has no header."""
         self._watched_names: frozenset[str] = frozenset()
         """The case-folded names, with one of which a later header begins."""
+        self._has_ended = False
+        self._has_invalid_row = False
+        """Whether the pending text begins with a row that caused an error, and that later rows do not depend on."""
         csv.field_size_limit(ROW_CHARS_MAX)
 
     def feed(self, data: bytes) -> list[InputRecord]:
@@ -98,27 +100,34 @@ class CsvReader:
 
     def finish(self) -> list[InputRecord]:
         """Return the remaining records at the end of the input."""
+        self._has_ended = True
         return self._parse(b"", at_end=True)
 
-    def _parse(self, data: bytes, *, at_end: bool) -> list[InputRecord]:
+    def resume(self) -> list[InputRecord] | None:
+        """Skip an invalid row. An error in the header or the dialect concerns all rows."""
+        if not self._has_invalid_row:
+            return None
+        self.error = None
+        return self._parse(b"", at_end=self._has_ended, is_resuming=True)
+
+    def _parse(self, data: bytes, *, at_end: bool, is_resuming: bool = False) -> list[InputRecord]:
         records: list[InputRecord] = []
         try:
             text = self._newlines.decode(self._decoder.decode(data, final=at_end), at_end)
             self._pending += text + "\n" * at_end
             ends_a_line = "\n" in text or "\r" in text
-            if at_end or (ends_a_line and not self._is_still_quoted()):
+            if at_end or is_resuming or (ends_a_line and not self._is_still_quoted()):
                 self._quoted_chars = 0
                 records.extend(self._records(at_end=at_end))
             if len(self._pending) > (0 if at_end else ROW_CHARS_MAX):
                 problem = "has a quote that is not closed" if at_end else f"exceeds {ROW_CHARS_MAX >> 20} MiB"
                 self.error = self._error(f"the row {problem}", "check for a missing quote")
+                self._has_invalid_row = False
             elif at_end and self._names and not self._row_count:
                 self._check_header(self._names)
-        except csv.Error as error:
-            hint = 'within a quoted cell, write a quote as ""; for another separator, pass --separator'
-            self.error = self._error(str(error), hint)
         except UnicodeError:
             self.error = self._error("the input is not Unicode text", _ENCODING_HINT)
+            self._has_invalid_row = False
         except InputError as error:
             self.error = error
         if self._doubtful and (at_end or self.error):
@@ -139,18 +148,45 @@ class CsvReader:
         lines = io.StringIO(self._pending, newline="").readlines()
         rest = lines.pop() if lines and not lines[-1].endswith(("\n", "\r")) else ""
         first = self._line
-        with suppress(_Incomplete):
+        try:
             if not self._names:
                 self._skip_preamble(lines)
                 self._choose_dialect(lines[self._line - first :], at_end=at_end)
+            if self._has_invalid_row:
+                self._skip_row(lines)
             start = self._line
             for cells, line_count in self._rows(lines[start - first :], self._separator):
                 if any(map(str.strip, cells)) and (record := self._record(cells)):
                     yield from self._undoubted(record, cells, lines[self._line - first])
                 self._line = start + line_count
-        self._pending = "".join([*lines[self._line - first :], rest])
+        except _Incomplete:
+            pass
+        except csv.Error as error:
+            hint = 'within a quoted cell, write a quote as ""; for another separator, pass --separator'
+            raise self._row_error(str(error), hint) from None
+        finally:
+            self._pending = "".join([*lines[self._line - first :], rest])
         if self._names:
             self._quoted_chars = len(self._pending) - len(rest)
+
+    def _skip_row(self, lines: list[str]) -> None:
+        """Advance past the row that the lines begin with. Raises `_Incomplete` if it continues after them."""
+
+        def available() -> Iterator[str]:
+            yield from lines
+            raise _Incomplete
+
+        rows = csv.reader(
+            available(), delimiter=self._separator, skipinitialspace=self._separator in self._spaced
+        )
+        try:
+            next(rows)
+        except csv.Error as error:  # a cell above the size limit
+            self._has_invalid_row = False
+            raise self._error(str(error), "check for a missing quote") from None
+        self._has_invalid_row = False
+        self._line += rows.line_num
+        self._row_count += 1
 
     def _rows(self, lines: list[str], separator: str) -> Iterator[tuple[list[str], int]]:
         """Yield each row with the number of lines read so far, then raise `_Incomplete`."""
@@ -163,7 +199,7 @@ class CsvReader:
         for line in lines:
             if found := _UNDECODED.search(line):
                 problem = "has a NUL byte, so it is not text" if found[0] == "\0" else "is not UTF-8 text"
-                raise self._error(f"the input {problem}", _ENCODING_HINT)
+                raise self._row_error(f"the input {problem}", _ENCODING_HINT)
             yield line
         raise _Incomplete
 
@@ -259,7 +295,7 @@ class CsvReader:
         names = self._names
         if not _fits(cells, names):
             source, hint = ("--columns", _COLUMNS_HINT) if self._columns else ("the header", _HEADER_HINT)
-            raise self._error(f"the row has {len(cells)} cells, but {source} names {len(names)}", hint)
+            raise self._row_error(f"the row has {len(cells)} cells, but {source} names {len(names)}", hint)
         if not self._row_count:
             self._check_header(cells)
         if len(names) > 1 and cells[0].removeprefix(MARK).strip().casefold() in self._watched_names:
@@ -308,7 +344,7 @@ class CsvReader:
 
     def _check_later_header(self, cells: list[str]) -> None:
         if cells == self._names or has_same_names(self._header, cells):
-            raise self._error(
+            raise self._row_error(
                 "the header is repeated" if cells == self._header else "the row looks like another header",
                 "remove any title, and produce each file separately; if the row is data, remove the first header "
                 "and pass --columns",
@@ -344,7 +380,7 @@ class CsvReader:
             if name or not cell or self._columns or (at == 0 and self._keeps_unnamed):
                 continue
             if any(self._names[:at]):
-                raise self._error(f"column {at + 1} has a value, but no name", _HEADER_HINT)
+                raise self._row_error(f"column {at + 1} has a value, but no name", _HEADER_HINT)
             if cell in (str(self._row_count), str(self._row_count + 1)):
                 continue
             if at or self._row_count or self._requires_names:
@@ -363,6 +399,11 @@ class CsvReader:
                 f"there is no column {self._key_column!r}",
                 f"the header has {', '.join(names)[:500]}; without a header, pass --columns",
             )
+
+    def _row_error(self, problem: str, hint: str) -> InputError:
+        """Return an error that concerns only the current row, unless that is the header."""
+        self._has_invalid_row = bool(self._names)
+        return self._error(problem, hint)
 
     def _error(self, problem: str, hint: str) -> InputError:
         return InputError(problem, line=self._line, hint=hint)

@@ -15,7 +15,7 @@ class LayoutError(UsageError):
 
 
 class InputError(OperationFailed):
-    """The input does not match its format, so nothing after this point can be read. Exit 1.
+    """The input does not match its format. Exit 1.
 
     `record` is the 1-based number of the invalid record, or 0 if it is not known yet. The message names
     `line` instead, if that is given.

@@ -29,7 +29,7 @@ class InputRecord(TypedDict, total=False):
 class Reader(Protocol):
     """An incremental parser of records. `feed` and `finish` return the records completed so far.
 
-    Invalid input sets `error` and ends the stream; the records before it are still returned. `fields` lists
+    Invalid input sets `error` and stops the reader; the records before it are still returned. `fields` lists
     the keys that its records may have.
     """
 
@@ -41,3 +41,9 @@ class Reader(Protocol):
 
     def finish(self) -> list[InputRecord]:
         """Signal the end of the stream, and return the remaining records."""
+
+    def resume(self) -> list[InputRecord] | None:
+        """Skip the record that caused `error`, and return the records after it. `error` is then the next one, if any.
+
+        Return None, and keep `error`, if the start of the next record cannot be determined.
+        """

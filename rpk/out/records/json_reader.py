@@ -9,13 +9,14 @@ from __future__ import annotations
 import base64
 import binascii
 import json
+import re
 from collections.abc import Callable
 from difflib import get_close_matches
 
 from rpk.out.byte_order_mark import MARK, TextDecoder
 from rpk.out.records.errors import InputError, UnexpectedEnd
 from rpk.out.records.incoming import RECORD_BYTES_MAX, InputRecord
-from rpk.out.records.json_text import Extent
+from rpk.out.records.json_text import NEXT_DOCUMENT, Extent
 
 ENVELOPE = frozenset(
     [
@@ -205,13 +206,27 @@ class JsonReader:
         self._extent: Extent | None = None
         """Follows a long pending object, which is parsed only once it is complete."""
         self._records = 0
+        self._has_ended = False
+        self._rest: tuple[str, bool] | None = None
+        """After an error that `resume` can skip: the unread text, and whether it starts within the invalid record."""
+        self._is_skipping = False
 
     def feed(self, data: bytes) -> list[InputRecord]:
         return self._take(data, at_end=False)
 
     def finish(self) -> list[InputRecord]:
         """Return the remaining records. An incomplete object sets `error`."""
+        self._has_ended = True
         return self._take(b"", at_end=True)
+
+    def resume(self) -> list[InputRecord] | None:
+        """Continue after the invalid object or, if it is not JSON, at the next line that is not indented."""
+        if self._rest is None:
+            return None
+        text, self._is_skipping = self._rest
+        self._pending, self._rest, self.error = [text], None, None
+        self._records += 1
+        return self._take(b"", at_end=self._has_ended)
 
     def _take(self, data: bytes, *, at_end: bool) -> list[InputRecord]:
         if self.error is not None:
@@ -230,11 +245,17 @@ class JsonReader:
         self._pending, self._pending_chars, self._extent = [], 0, None
         records: list[InputRecord] = []
         at, end = 0, len(text)
+        if self._is_skipping:
+            if not (found := re.search(NEXT_DOCUMENT, text)):
+                self._keep(text[-1:])
+                return records
+            at, self._is_skipping = found.end(), False
         while True:
             while at < end and text[at] in _BETWEEN_OBJECTS:
                 at += 1
             if at == end:
                 return records
+            next_at = at
             try:
                 if text[at] != "{":
                     raise _NotAnEnvelope(f"expected a JSON object, found {text[at : at + 20]!r}")
@@ -242,6 +263,7 @@ class JsonReader:
                 records.append(self._convert(item))
             except RecursionError:
                 self.error = InputError("the object is nested too deeply", self._records + 1)
+                self._rest = text[next_at:], next_at == at
                 return records
             except ValueError as error:
                 if isinstance(error, json.JSONDecodeError) and _is_incomplete(error, end):
@@ -249,6 +271,7 @@ class JsonReader:
                 else:
                     reason = error.msg if isinstance(error, json.JSONDecodeError) else str(error)
                     self.error = InputError(f"invalid JSON record: {reason}", self._records + 1)
+                    self._rest = text[next_at:], next_at == at
                     if isinstance(error, _NotAnEnvelope):
                         self.error.hint = _ARRAY_HINT if text[at] == "[" else _VALUES_HINT
                 return records
@@ -258,6 +281,7 @@ class JsonReader:
     def _wait(self, rest: str, *, at_end: bool) -> None:
         if at_end:
             self.error = UnexpectedEnd("the input ends inside a JSON object", self._records + 1)
+            self._rest = rest, True
             return
         self._keep(rest)
         if len(rest) >= _REPARSE_CHARS_MAX and (extent := Extent()).end(rest.encode()) < 0:

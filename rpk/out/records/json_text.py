@@ -16,6 +16,9 @@ _SCALAR = re.compile(rb"[-+.0-9A-Za-z]+")
 _TEXT = bytes(set(range(256)) - set(b'"{}[]'))
 _DEPTH_CHANGES = bytes.maketrans(b"{[}]", b"\x01\x01\xff\xff")
 
+NEXT_DOCUMENT = r"\n(?=[^\s}\]])"
+"""A pattern for the end of an invalid document: its own further lines are indented, or close it."""
+
 
 class Extent:
     """Finds the end of an object, array or string that arrives in pieces, without parsing or checking it."""

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from rpk.out.records import steps
 from rpk.out.records.errors import InputError, LayoutError
+from rpk.out.records.json_text import NEXT_DOCUMENT
 from rpk.out.records.numbers import DECIMAL_NAMES, NumberReader
 from rpk.out.records.scanner import Token, Verb, scan
 from rpk.out.records.steps import Cursor, Setter, Step
@@ -39,6 +40,8 @@ class InputLayout(NamedTuple):
     """A field is JSON, so white space alone is no record."""
     ends_with_json: bool
     """The layout is one line of text whose last field is JSON, which the next record may follow after blank lines."""
+    record_end: re.Pattern[bytes] | None
+    """Finds the end of an invalid record, if the layout allows that."""
 
 
 def _size_setter(letter: str) -> Callable[[Cursor, int], None]:
@@ -260,6 +263,19 @@ def _is_json(token: Token) -> bool:
     return isinstance(token, Verb) and token.modifier is not None and token.modifier.name == "json"
 
 
+def _record_end(tokens: tuple[Token, ...]) -> re.Pattern[bytes] | None:
+    *others, last = tokens
+    if any(map(_is_binary, tokens)):
+        return None
+    end = (b"\n" if last.endswith(b"\n") else last) if isinstance(last, bytes) else b"\n"
+    inner = [each for token in others if isinstance(token, Verb) for each in token.inner]
+    if any(isinstance(token, bytes) and end in token for token in (*others, *inner)):
+        return None
+    if any(map(_is_json, tokens)):
+        return re.compile(NEXT_DOCUMENT.encode()) if end == b"\n" else None
+    return re.compile(re.escape(end)) if isinstance(last, bytes) else None
+
+
 def compile_input(layout: str, *, lines: bool = False) -> InputLayout:
     """Compile `layout`; with `lines`, a layout that is one line of fields is read by line. Raises LayoutError."""
     tokens = scan(layout)
@@ -288,5 +304,6 @@ def compile_input(layout: str, *, lines: bool = False) -> InputLayout:
         is_text=is_text,
         has_json=any(map(_is_json, tokens)),
         ends_with_json=is_text and is_one_line and _is_json(tokens[-1]),
+        record_end=_record_end(tokens),
         delimiters=tuple(token for token in tokens if isinstance(token, bytes)) if columns else (),
     )

@@ -12,6 +12,7 @@ from rpk.out.records.layout_in import InputLayout, compile_input
 from rpk.out.records.steps import Cursor, NeedMore
 
 Splitter = Callable[[bytes], tuple[list[InputRecord], int]]
+_DELIMITER_BYTES_MAX = 1024
 
 
 class LayoutReader:
@@ -29,9 +30,15 @@ class LayoutReader:
         self._pending = bytearray()
         self._waiting = NeedMore()
         self._records = 0
+        self._has_ended = False
+        self._invalid: bytes | None = None
+        """After an error that `resume` can skip, the input from the start of the invalid record."""
+        self._is_skipping = False
 
     def feed(self, data: bytes) -> list[InputRecord]:
         if self.error is not None:
+            return []
+        if self._is_skipping and not (data := self._after_invalid_record(data)):
             return []
         if self._pending:
             self._pending += data
@@ -52,11 +59,31 @@ class LayoutReader:
 
     def finish(self) -> list[InputRecord]:
         """Return the final record, if the stream ended without a delimiter."""
-        if self.error is not None or not self._pending:
+        self._has_ended = True
+        if self.error is not None or self._is_skipping or not self._pending:
             return []
         data = bytes(self._pending)
         self._pending.clear()
         return [] if self.layout.has_json and data.isspace() else self._parse(data, at_end=True)
+
+    def resume(self) -> list[InputRecord] | None:
+        """Continue after the next delimiter that ends a record."""
+        data, self._invalid = self._invalid, None
+        if data is None or self.layout.record_end is None:
+            return None
+        self.error, self._is_skipping = None, True
+        self._records += 1
+        return self.feed(data) + (self.finish() if self._has_ended else [])
+
+    def _after_invalid_record(self, data: bytes) -> bytes:
+        """Return the bytes after the record that is being skipped, if it ends within `data`."""
+        data = bytes(self._pending) + data
+        self._pending.clear()
+        if self.layout.record_end and (found := self.layout.record_end.search(data)):
+            self._is_skipping = False
+            return data[found.end() :]
+        self._pending += data[-_DELIMITER_BYTES_MAX:]  # a delimiter may span two chunks
+        return b""
 
     def _may_complete_record(self, new: bytes) -> bool:
         """Return whether the new bytes could complete the pending record. This keeps parsing of huge records linear."""
@@ -111,6 +138,7 @@ class LayoutReader:
             except InputError as error:
                 error_type = type(error)
                 self.error = error_type(error.reason, self._records + 1, hint=error.hint)
+                self._invalid = data[at:]
                 return records
             at = position
             self._records += 1

@@ -48,6 +48,7 @@ class TextReader:
         """Whether the input has the byte 0x0A, which in UTF-16 and UTF-32 may be part of any character."""
         self._is_past_bare_lf = False
         self._first_line = b"" if splits_json else None
+        self._mixed_ends: InputError | None = None
 
     def feed(self, data: bytes) -> list[InputRecord]:
         """Parse more input, and return the records that it completes."""
@@ -56,6 +57,13 @@ class TextReader:
     def finish(self) -> list[InputRecord]:
         """Return the remaining records at the end of the input."""
         return self._parse(b"", at_end=True)
+
+    def resume(self) -> list[InputRecord] | None:
+        """Skip a record that does not match the layout. The other errors concern the whole input."""
+        if self.error is not self._reader.error or (records := self._reader.resume()) is None:
+            return None
+        self.error = self._reader.error or self._mixed_ends
+        return records
 
     def _parse(self, data: bytes, *, at_end: bool) -> list[InputRecord]:
         if self.error is not None:
@@ -79,13 +87,13 @@ class TextReader:
         records = self._reader.feed(data) if data else []
         if at_end and not is_mixed:
             records += self._reader.finish()
-        self.error = self._reader.error
-        if is_mixed and self.error is None:
-            self.error = InputError(
+        if is_mixed:
+            self._mixed_ends = InputError(
                 "the lines end with both LF and CRLF, so a carriage return may be part of a value",
                 line=self._lf_count + 1,
                 hint=rf"to drop the carriage returns, pipe the input through sed 's/\r$//'; {_BYTES_HINT}",
             )
+        self.error = self._reader.error or self._mixed_ends
         return records
 
     def _decoded(self, data: bytes, *, at_end: bool) -> bytes:
