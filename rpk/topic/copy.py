@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.model import Topic
     from rpk.topic.copy_destination import Destination
+    from rpk.topic.copy_range import SourceRange
     from rpk.topic.copy_reader import Checksum, Extent
     from rpk.topic.copy_session import CopySession
     from rpk.topic.interrupt import Interrupt
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 EXAMPLES = (
     ("rpk topic copy orders orders-copy", "copy within a cluster; run it again to resume or catch up"),
     ("rpk topic copy orders orders-copy --dry-run", "check the copy without writing anything"),
+    ("rpk topic copy orders replay -o @2026-01-31:1d", "copy the records of one day"),
     ("rpk topic copy orders archive --profile a --to-profile b", "copy to another cluster"),
     (
         "rpk topic copy orders --keep-offsets --profile a --to-profile b",
@@ -70,6 +72,15 @@ def command(
     dest: Annotated[
         str, Argument(help="Destination topic; created with the source's settings if it does not exist.")
     ] = "",
+    offset: Annotated[
+        str | None,
+        Option(
+            "--offset",
+            "-o",
+            metavar="RANGE",
+            help="Copy only this range, as in consume: N:M, -N, @-1h, @T1:T2.",
+        ),
+    ] = None,
     to_profile: Annotated[
         str | None,
         Option("--to-profile", metavar="NAME", help="Profile of the destination cluster."),
@@ -101,6 +112,9 @@ def command(
     source, so running the command again resumes an interrupted copy. A destination that would change timestamps or
     drop records is rejected.
 
+    With --offset, only the records that rpk topic consume prints for that range are copied, up to the current end.
+    The destination must then be empty or hold a prefix of the range, so no record is written twice.
+
     To mask existing records, create the destination and deploy its on-write transform first. The transform changes
     values and headers, so the checksums then cover only keys and timestamps.
 
@@ -113,6 +127,11 @@ def command(
 
     With --keep-offsets, the destination accepts no other writes until rpk topic cutover, which verifies the copy and its schemas.
     """
+    if offset is not None and (keep_offsets or follow or all_topics):
+        raise UsageError(
+            "--offset cannot be combined with --keep-offsets, --follow or --all, which migrate whole topics",
+            hint="rpk topic copy SOURCE DEST -o RANGE",
+        )
     if keep_offsets:
         from rpk.topic.migration.follow import copy_with_offsets
 
@@ -130,14 +149,23 @@ def command(
     elif not dest:
         raise UsageError("a source and a destination topic are required", hint="rpk topic copy SOURCE DEST")
     else:
-        _copy(source, dest, to_profile, skip_schema_check=skip_schema_check, dry_run=dry_run)
+        _copy(source, dest, offset, to_profile, skip_schema_check=skip_schema_check, dry_run=dry_run)
 
 
-def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: bool, dry_run: bool) -> None:
+def _copy(
+    source: str,
+    dest: str,
+    offset: str | None,
+    to_profile: str | None,
+    *,
+    skip_schema_check: bool,
+    dry_run: bool,
+) -> None:
     from rpk.client.schema_contexts import TopicContexts
     from rpk.topic.collector import infrequent_gc
     from rpk.topic.copy_configs import is_held
     from rpk.topic.copy_destination import Destination
+    from rpk.topic.copy_range import SourceRange, parse_range
     from rpk.topic.copy_schemas import SchemaCheck
     from rpk.topic.copy_session import CopySession
     from rpk.topic.copy_transform import on_write_transform
@@ -145,6 +173,7 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
     from rpk.topic.produce_limits import TopicLimits, topic_configs
     from rpk.topic.read_replicas import replica_names, staleness
 
+    offsets = None if offset is None else parse_range(offset)
     run = current()
     target = run if to_profile is None else with_profile(run, to_profile)
     timeout_s = run.timeout_s(REQUEST_S)
@@ -181,14 +210,16 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
         target_contexts.remember(dest, destination.configs)
         shares_ids = same_cluster and contexts.of(source) == target_contexts.of(dest)
         schemas = None if shares_ids or skip_schema_check else SchemaCheck(contexts, target_contexts)
+        part = None if offsets is None else SourceRange.resolve(run, topic, offsets)
         with Interrupt() as interrupt, infrequent_gc():
-            before, blockers = _snapshot(run, client, topic, destination, interrupt)
+            before, blockers = _snapshot(run, client, topic, part, destination, interrupt)
             session = CopySession(
                 run,
                 client,
                 source,
                 before,
                 destination,
+                part=part,
                 schemas=schemas,
                 interrupt=interrupt,
                 timeout_s=timeout_s,
@@ -199,19 +230,25 @@ def _copy(source: str, dest: str, to_profile: str | None, *, skip_schema_check: 
                 session.copy("checking" if dry_run else "copying")
                 checksums = None if dry_run else session.read_back()
                 after = _extents_now(run, client, topic, destination)
-                rows = _rows(session, checksums, before, after, blockers)
-                error = _failure(rows, source, destination, blockers)
+                rows = _rows(session, checksums, before, part.limited(after) if part else after, blockers)
+                error = _failure(rows, source, destination, blockers, _again(part))
                 if error is None:
                     destination.release()
                     error = staleness(run, replica_names([topic]))
             except BaseException as failure:
-                _report_unfinished(run, destination, failure)
+                _report_unfinished(run, destination, failure, _again(part))
                 raise
     ids = None if schemas is None else sorted(schemas.verified)
-    _report(run, rows, source, destination, ids, ok=error is None, dry_run=dry_run)
+    _report(run, rows, source, destination, ids, again=_again(part), ok=error is None, dry_run=dry_run)
     if error is not None:
         _report_held(run, destination)
         raise error
+
+
+def _again(part: SourceRange | None) -> str:
+    """Return the advice to repeat the command. A range such as @-1h would select other records then."""
+    times = part and part.fixed_times
+    return f"run the command again with -o {times}" if times else "run the command again"
 
 
 def with_profile(run: Run, name: str) -> Run:
@@ -235,7 +272,12 @@ def _is_same_cluster(client: KafkaClient, other: KafkaClient, topic: Topic) -> b
 
 
 def _snapshot(
-    run: Run, client: KafkaClient, topic: Topic, destination: Destination, interrupt: Interrupt
+    run: Run,
+    client: KafkaClient,
+    topic: Topic,
+    part: SourceRange | None,
+    destination: Destination,
+    interrupt: Interrupt,
 ) -> tuple[dict[int, Extent], dict[int, str]]:
     """Return the offset ranges to copy, and by partition the open transactions that still hide committed records.
 
@@ -258,7 +300,11 @@ def _snapshot(
         return {key[1]: transactions.describe_blocker(client, key, ranges[key].start) for key in keys}
 
     now = partial(_extents_now, run, client, topic, destination)
-    extents = now()
+
+    def selected() -> dict[int, Extent]:
+        return part.limited(now()) if part else now()
+
+    extents = selected()
     blockers = hidden(extents)
     started_s, limit_s = time.monotonic(), run.timeout_s(monitor.TRANSACTION_S)
     is_announced = False
@@ -273,7 +319,7 @@ def _snapshot(
         interrupt.end()
         moved = [
             (index, each)
-            for index, each in now().items()
+            for index, each in selected().items()
             if index in blockers and each.stable != extents[index].stable
         ]
         for index, each in moved:
@@ -334,7 +380,7 @@ def _status(row: Row) -> str:
 
 
 def _failure(
-    rows: Sequence[Row], source: str, destination: Destination, blockers: Mapping[int, str]
+    rows: Sequence[Row], source: str, destination: Destination, blockers: Mapping[int, str], again: str
 ) -> RpkError | None:
     for row in rows:
         if _status(row) == "DIFFERENT":
@@ -350,7 +396,7 @@ def _failure(
         return TransientError(
             f"the copy of {source} is incomplete",
             cause=f"committed records cannot be read behind {min(blockers.values())}",
-            hint="run the command again after the transaction ends, or wait longer with --timeout; "
+            hint=f"{again} after the transaction ends, or wait longer with --timeout; "
             "rpk cluster txn list shows open transactions",
             name="OPEN_TRANSACTION",
         )
@@ -364,6 +410,7 @@ def _report(
     destination: Destination,
     schema_ids: list[int] | None,
     *,
+    again: str,
     ok: bool,
     dry_run: bool,
 ) -> None:
@@ -401,15 +448,13 @@ def _report(
     sentence = f"{'Dry run: would copy' if dry_run else 'Copied'} {description}{outcome}"
     run.out.document(data, table, *([Text(sentence)] if ok else []))
     if newer and not dry_run:
-        run.out.warning(
-            f"{source} grew by {newer} offsets during the copy; run the command again to copy them"
-        )
+        run.out.warning(f"{source} grew by {newer} offsets during the copy; {again} to copy them")
 
 
-def _report_unfinished(run: Run, destination: Destination, failure: BaseException) -> None:
+def _report_unfinished(run: Run, destination: Destination, failure: BaseException, again: str) -> None:
     if written := sum(destination.written.values()):
         # An OperationFailed has its own hint, and may not be resumable.
-        advice = "" if isinstance(failure, OperationFailed) else "; run the same command to resume"
+        advice = "" if isinstance(failure, OperationFailed) else f"; {again} to resume"
         run.out.notice(
             f"the copy is incomplete: {written} records were written to {destination.name}{advice}"
         )

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from rpk.client.records.raw_records import RawRecord
     from rpk.config.run import Run
     from rpk.topic.copy_destination import Destination
+    from rpk.topic.copy_range import SourceRange
     from rpk.topic.copy_reader import Chunk, Extent
     from rpk.topic.copy_schemas import SchemaCheck
     from rpk.topic.interrupt import Interrupt
@@ -45,6 +46,7 @@ class CopySession:
         extents: Mapping[int, Extent],
         destination: Destination,
         *,
+        part: SourceRange | None,
         schemas: SchemaCheck | None,
         interrupt: Interrupt,
         timeout_s: float,
@@ -55,6 +57,7 @@ class CopySession:
         self._checksum = KeyChecksum if destination.transform else Checksum
         self._source = source
         self._destination = destination
+        self._part = part
         self._schemas = schemas
         self._interrupt = interrupt
         self._timeout_s = timeout_s
@@ -81,14 +84,29 @@ class CopySession:
                     del ranges[self._source, partition]
         for partition, checksum in checksums.items():
             if checksum.text != self.expected[partition].text:
-                raise OperationFailed(
-                    f"topic {self._destination.name} already contains different records",
-                    cause=f"its {checksum.records} records in partition {partition} are not a prefix of {self._source}; retention or compaction of either topic since an earlier copy can also cause this",
-                    hint=self._destination.start_over,
-                    name="DESTINATION_CONFLICT",
-                )
+                raise self._different_records(partition, checksum.records)
             self.present[partition] = checksum.records
         self._check_transformed(checksums)
+
+    def _different_records(self, partition: int, count: int) -> OperationFailed:
+        destination, source = self._destination, self._source
+        whole, hint = source, destination.start_over
+        causes = "retention or compaction of either topic since an earlier copy"
+        if self._part is not None:
+            whole, causes = (
+                f"this range of {source}",
+                f"a range that moves, such as @-1h or -100, or {causes}",
+            )
+            hint += (
+                f"; to append the records without a check for duplicates, run rpk topic consume {source} -o START:END "
+                f"-f json | {destination.command('produce')} -f json"
+            )
+        return OperationFailed(
+            f"topic {destination.name} already contains different records",
+            cause=f"its {count} records in partition {partition} are not a prefix of {whole}; {causes} can also cause this",
+            hint=hint,
+            name="DESTINATION_CONFLICT",
+        )
 
     def _check_transformed(self, checksums: Mapping[int, Checksum]) -> None:
         """Check what equal keys and timestamps leave open: where to resume, and whether the records are originals."""
@@ -184,7 +202,8 @@ class CopySession:
         return checksums
 
     def _read_source(self, ranges: dict[TopicPartition, range], description: str) -> Generator[Chunk]:
-        return self._read(self._run, self._client, self._source, ranges, description)
+        with closing(self._read(self._run, self._client, self._source, ranges, description)) as chunks:
+            yield from chunks if self._part is None else self._part.selected(chunks, ranges)
 
     def _read(
         self, run: Run, client: KafkaClient, topic: str, ranges: dict[TopicPartition, range], description: str

@@ -226,7 +226,7 @@ def test_an_interrupted_copy_continues_without_duplicates(rpk, here, after_first
     source, name = rpk.topic("-c retention.ms=7200000", records=300), new_name()
     after_first_write(lambda: signal.raise_signal(signal.SIGINT))
     stopped = rpk(f"topic copy {source} {name}", status=130)
-    assert (stopped.stdout, "run the same command to resume" in stopped.stderr) == ("", True)
+    assert (stopped.stdout, "run the command again to resume" in stopped.stderr) == ("", True)
     written = len(values(here, name))
     assert 0 < written < 300
     assert rpk.json(f"topic copy {source} {name}")["copied"] == 300 - written
@@ -654,3 +654,65 @@ def test_an_error_of_the_destination_names_its_profile(rpk, monkeypatch):
     monkeypatch.setattr(Topics, "create", denied)
     stderr = rpk(f"topic copy {source} copy --to-profile there", 4).stderr
     assert "hint: rpk --profile there security acl create " in stderr
+
+
+def printed(rpk, topic, offsets=":end"):
+    """Return the lines that `consume` prints for a range, by partition."""
+    lines = rpk(rf"topic consume {topic} -o {offsets} -f %p/%d/%k{{hex}}/%V\n").stdout.splitlines()
+    return sorted(lines, key=lambda line: line.partition("/")[0])
+
+
+@pytest.mark.parametrize(
+    ("offsets", "bounded"),
+    [("5:25", ""), ("+30", "+30:end"), (":7", ""), ("-20", "-20:end"), ("3:-2", ""), ("9000", "9000:end")],
+)
+def test_a_range_copies_the_records_that_consume_prints(rpk, offsets, bounded):
+    name, expected = new_name(), printed(rpk, "mixed", bounded or offsets)
+    assert rpk.json(f"topic copy mixed {name} -o {offsets}")["copied"] == len(expected) < COMMITTED
+    assert rpk.json(f"topic copy mixed {name} -o {offsets}")["copied"] == 0
+    assert printed(rpk, name) == expected
+
+
+def test_a_range_of_times_selects_by_timestamp_and_resumes(rpk, here, after_first_write):
+    source, name, base_ms = rpk.topic(), new_name(), int(time.time() * 1000) - 600_000
+    for second in (1, 5, 2, 9, 4, 0, 6):
+        rpk.produce(source, f"{base_ms + second * 1000}:{second}\n", r"-f %d:%v\n")
+    offsets = f"@{base_ms + 4000}:{base_ms + 7000}"
+    after_first_write(lambda: signal.raise_signal(signal.SIGINT))
+    stopped = rpk(f"topic copy {source} {name} -o @{base_ms + 4000}:3s", status=130)
+    assert f"run the command again with -o {offsets} to resume" in stopped.stderr
+    assert rpk.json(f"topic copy {source} {name} -o {offsets}")["copied"] == 2
+    assert values(here, name) == [5, 4, 6]
+    rpk(f"topic copy {source} {(name := new_name())} -o @{base_ms + 4000}")
+    assert values(here, name) == [5, 2, 9, 4, 0, 6]
+
+
+def test_a_start_time_that_finds_an_aborted_record_skips_the_earlier_ones_after_it(rpk, here):
+    source, name, base_ms = rpk.topic(), new_name(), int(time.time() * 1000) - 600_000
+    producer = Producer({"bootstrap.servers": here.bootstrap, "transactional.id": source})
+    producer.init_transactions(60)
+    producer.begin_transaction()
+    producer.produce(source, b"9", timestamp=base_ms + 9)
+    producer.flush(60)
+    producer.abort_transaction(60)
+    rpk.produce(source, "".join(f"{base_ms + each}:{each}\n" for each in (1, 6, 2)), r"-f %d:%v\n")
+    rpk(f"topic copy {source} {name} -o @{base_ms + 5}")
+    assert values(here, name) == [6, 2]
+
+
+def test_a_range_is_extended_but_never_written_twice(rpk, here):
+    source, name = rpk.topic(records=30), new_name()
+    rpk(f"topic copy {source} {name} -o 10:15")
+    assert rpk.json(f"topic copy {source} {name} -o 10:20")["copied"] == 5
+    for offsets in ("15:25", "10:15", "0:20"):
+        assert "not a prefix of this range" in rpk(f"topic copy {source} {name} -o {offsets}", 1).stderr
+    assert values(here, name) == list(range(10, 20))
+    rpk(f"topic trim-prefix {source} -o 12 --no-confirm")
+    assert "have been deleted" in rpk(f"topic copy {source} {new_name()} -o 10:20", 1).stderr
+
+
+@pytest.mark.parametrize(
+    "flags", ["b -o end", "b -o 5:2", "-o 5 --keep-offsets --to-profile there", "b -o 5 --follow"]
+)
+def test_a_range_that_cannot_be_copied_is_a_usage_error(rpk, flags):
+    assert "--offset" in rpk(f"topic copy mixed {flags}", 2).stderr
