@@ -137,7 +137,8 @@ class Configs:
                 raise UsageError(
                     f"cannot delete {IMPORT_SOURCE} of topic {name}",
                     cause="the topic would become writable without its groups, transform and ACLs being checked",
-                    hint=f"rpk topic cutover {name} --to-profile NAME, with --force if the source is gone",
+                    hint=f"rpk topic cutover {name} --profile SOURCE --to-profile "
+                    f"{self._client.settings.profile or 'NAME'}, with --force if the source is gone",
                 )
         return self._alter(kind, changes, validate_only=validate_only)
 

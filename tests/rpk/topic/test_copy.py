@@ -631,7 +631,7 @@ def test_the_documented_backup_restores_the_same_records(rpk, here):
     assert contents(here.bootstrap, name) == contents(here.bootstrap, "mixed")
 
 
-def test_the_hint_for_a_missing_schema_moves_it_to_the_destination(rpk):
+def test_the_hint_for_a_missing_schema_moves_it_to_the_destination(rpk, monkeypatch):
     source = rpk.topic()
     Path("moved.avsc").write_text('{"type":"record","name":"Moved","fields":[{"name":"a","type":"int"}]}')
     rpk(f"registry mode set {source}-value --mode IMPORT")
@@ -643,6 +643,15 @@ def test_the_hint_for_a_missing_schema_moves_it_to_the_destination(rpk):
         "rpk cluster export --only schemas -f schemas.yaml",
         "rpk cluster apply -f schemas.yaml --profile there",
     ]
+    exported = json.loads(rpk("cluster export --only schemas --format json").stdout)
+    # The other tests' subjects conflict with the destination on purpose.
+    own = [each for each in exported["schemas"] if each["name"] == f"{source}-value"]
+    Path("schemas.yaml").write_text(json.dumps({"schemas": own, "prune": exported["prune"]}))
+    with monkeypatch.context() as patch:
+        patch.delenv("RPK_BROKERS")
+        patch.delenv("RPK_REGISTRY_HOSTS")
+        rpk("cluster apply -f schemas.yaml --profile there --yes")
+    assert rpk.json(f"topic copy {source} {source} --to-profile there")["schema_ids"] == [90001]
 
 
 def test_an_error_of_the_destination_names_its_profile(rpk, monkeypatch):
