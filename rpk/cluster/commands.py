@@ -177,5 +177,6 @@ GROUP = Group(
             "rpk.deploy.upgrade",
             "Perform a rolling upgrade of the brokers' services.",
         ),
+        Command("validate", "rpk.declarative.validate", "Check a cluster file without a cluster."),
     ),
 )

@@ -249,14 +249,22 @@ def read(document: Document, *, any_engine: bool) -> ClusterFile:
     """
     cluster_file = document.decode(ClusterFile)
     for at, topic in enumerate(cluster_file.topics):
-        _check_topic(document, ("topics", at), topic, any_engine=any_engine)
+        if topic is not None and topic.name is not None:
+            _check_topic(document, ("topics", at), topic, any_engine=any_engine)
+    for at, group in enumerate(cluster_file.groups):
+        if group is not None:
+            _check_configs(document, ("groups", at), group.configs, any_engine=True)
     for steps, acls in ((("acls",), cluster_file.acls), (("absent", "acls"), cluster_file.absent.acls)):
         for at, acl in enumerate(acls):
-            _check_acl(document, (*steps, at), acl)
+            if document.is_decoded(*steps, at):
+                _check_acl(document, (*steps, at), acl)
     for at, role in enumerate(cluster_file.roles):
-        role.members = [_principal(document, ("roles", at, "members"), member) for member in role.members]
+        if document.is_decoded("roles", at):
+            role.members = [_principal(document, ("roles", at, "members"), member) for member in role.members]
     for kind in ("topics", "users", "roles", "schemas", "transforms", "groups"):
         _check_unique(document, kind, getattr(cluster_file, kind))
+    if not document.is_decoded("deployment"):
+        cluster_file.deployment = None
     if cluster_file.deployment:
         _check_deployment(document, cluster_file.deployment)
     return cluster_file
@@ -264,22 +272,22 @@ def read(document: Document, *, any_engine: bool) -> ClusterFile:
 
 def _check_deployment(document: Document, section: Deployment) -> None:
     if bool(section.release.url) == bool(section.release.file):
-        raise document.error(("deployment", "release"), "needs exactly one of url and file")
+        document.reject(("deployment", "release"), "needs exactly one of url and file")
     if section.release.url and not section.release.url.startswith("https://"):
-        raise document.error(("deployment", "release", "url"), "must be an https:// URL")
+        document.reject(("deployment", "release", "url"), "must be an https:// URL")
     if section.data_directory and not section.data_directory.startswith("/"):
-        raise document.error(("deployment", "data_directory"), "must be an absolute path")
+        document.reject(("deployment", "data_directory"), "must be an absolute path")
     names = [host.name for host in section.hosts]
     for at, name in enumerate(names):
         if name in names[:at]:
-            raise document.error(("deployment", "hosts", at), f"{name} is listed twice")
+            document.reject(("deployment", "hosts", at), f"{name} is listed twice")
 
 
 def _check_topic(document: Document, steps: Steps, topic: Topic, *, any_engine: bool) -> None:
     """Validate a topic, and move the counts of a name such as `orders:12:3` into their fields."""
     if ":" in topic.name:
         if topic.partitions or topic.replicas:
-            raise document.error(
+            document.reject(
                 steps,
                 "partitions or replicas are set both in the name and as keys",
                 hint="remove the counts from the name",
@@ -287,19 +295,29 @@ def _check_topic(document: Document, steps: Steps, topic: Topic, *, any_engine: 
         try:
             topic.name, topic.partitions, topic.replicas = parse_topic(topic.name)
         except UsageError as error:
-            raise document.error(steps, error.message, hint=error.hint) from error
+            document.reject(steps, error.message, hint=error.hint)
+            topic.name = topic.name.partition(":")[0]
     if problem := topic_name_error(topic.name):
-        raise document.error((*steps, "name"), problem)
-    for name, value in topic.configs.items():
+        document.reject((*steps, "name"), problem)
+    _check_configs(document, steps, topic.configs, any_engine=any_engine)
+
+
+def _check_configs(
+    document: Document, steps: Steps, configs: dict[str, str | list[str]], *, any_engine: bool
+) -> None:
+    """Report the invalid configs, and remove them."""
+    for name, value in list(configs.items()):
         config_steps = (*steps, "configs", name)
         try:
             text = _config_text(name, value)
             if not any_engine:
                 parse_topic_config(name, text)
         except UsageError as error:
-            raise document.error(config_steps, error.message, hint=error.hint) from error
+            document.reject(config_steps, error.message, hint=error.hint)
+            del configs[name]
         except InvalidConfig as error:
-            raise document.error(config_steps, error.message) from error
+            document.reject(config_steps, error.message)
+            del configs[name]
 
 
 def _config_text(name: str, value: str | list[str]) -> str:
@@ -311,7 +329,7 @@ def _config_text(name: str, value: str | list[str]) -> str:
 
 def _check_acl(document: Document, steps: Steps, acl: Acl) -> None:
     if not any((acl.topics, acl.groups, acl.transactional_ids, acl.subjects, acl.cluster, acl.registry)):
-        raise document.error(
+        document.reject(
             steps,
             "specifies no topics or groups, and no other resource",
             hint='add topics: [NAME], or topics: ["*"] for all',
@@ -322,7 +340,7 @@ def _check_acl(document: Document, steps: Steps, acl: Acl) -> None:
 def _principal(document: Document, steps: Steps, text: str) -> str:
     kind, name = text.split(":", 1) if ":" in text else ("User", text)
     if not kind or not name.strip():
-        raise document.error(steps, "is incomplete", hint="use NAME or User:NAME")
+        document.reject(steps, "is incomplete", hint="use NAME or User:NAME")
     return f"{'User' if kind.lower() == 'user' else kind}:{name.strip()}"
 
 
@@ -331,5 +349,5 @@ def _check_unique(
 ) -> None:
     first: dict[str, object] = {}
     for at, item in enumerate(items):
-        if first.setdefault(item.name, item) != item:
-            raise document.error((key, at), f"{item.name} is listed twice, with different values")
+        if document.is_decoded(key, at) and first.setdefault(item.name, item) != item:
+            document.reject((key, at), f"{item.name} is listed twice, with different values")

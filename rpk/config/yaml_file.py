@@ -65,14 +65,19 @@ def syntax_error(error: Exception, text: str, path: str, hint: str) -> ConfigErr
 
     if isinstance(error, LimitExceeded):
         line = error.problem_mark.line + 1 if error.problem_mark else 1
-        return ConfigError(f"{path}:{line}: {error.problem}", hint="simplify the file, or split it")
+        return ConfigError(f"{path}:{line}: {error.problem}", hint="simplify the file, or split it").at_line(
+            line
+        )
     if isinstance(error, RecursionError):
         return ConfigError(f"{path}: the file is nested too deeply", hint="simplify the file")
     legacy = next((at for at, letter in enumerate(text) if "\udc80" <= letter <= "\udcff"), None)
     if legacy is not None:
         line = text.count("\n", 0, legacy) + 1
-        return ConfigError(f"{path}:{line}: not valid YAML", cause="not UTF-8 text", hint="save it as UTF-8")
+        return ConfigError(
+            f"{path}:{line}: not valid YAML", cause="not UTF-8 text", hint="save it as UTF-8"
+        ).at_line(line)
     mark = getattr(error, "problem_mark", None)
+    line = 0 if mark is None else mark.line + 1
     where = f":{mark.line + 1}:{mark.column + 1}" if mark is not None else ""
     cause = str(getattr(error, "problem", None) or error).split("\n")[0]
     if mark is not None and text[mark.index : mark.index + 1] == "\t":
@@ -82,7 +87,7 @@ def syntax_error(error: Exception, text: str, path: str, hint: str) -> ConfigErr
     elif (space := text.find(":\N{NO-BREAK SPACE}")) >= 0:
         line = text.count("\n", 0, space) + 1
         where, cause = f":{line}", "a no-break space follows the colon"
-    return ConfigError(f"{path}{where}: not valid YAML", cause=cause, hint=hint)
+    return ConfigError(f"{path}{where}: not valid YAML", cause=cause, hint=hint).at_line(line or None)
 
 
 def load(text: str) -> object:
@@ -92,7 +97,8 @@ def load(text: str) -> object:
     return yaml_values.load(_join_surrogates(text), yaml_values.Limits(VALUES_MAX))
 
 
-def _compose(text: str) -> Any:  # noqa: ANN401 - a node of any kind
+def compose(text: str) -> Any:  # noqa: ANN401 - a node of any kind
+    """Return the root node of valid YAML, for `line_of`."""
     import yaml
 
     from engine.config.yaml_values import LOADER
@@ -102,9 +108,13 @@ def _compose(text: str) -> Any:  # noqa: ANN401 - a node of any kind
 
 def locate(text: str, path: str, *steps: str | int) -> str:
     """Return `path:line` of the value at `steps` in valid YAML, or of its closest existing ancestor."""
+    return f"{path}:{line_of(compose(text), *steps)}"
+
+
+def line_of(node: Any, *steps: str | int) -> int:  # noqa: ANN401 - a node of any kind
+    """Return the line of the value at `steps` below `node`, or of its closest existing ancestor."""
     import yaml
 
-    node = _compose(text)
     line = 0
     for step in steps:
         if isinstance(node, yaml.MappingNode):
@@ -116,12 +126,12 @@ def locate(text: str, path: str, *steps: str | int) -> str:
         if not matches:
             break
         line, node = matches[0][0].start_mark.line, matches[0][1]
-    return f"{path}:{line + 1}"
+    return line + 1
 
 
 def item_lines(text: str) -> list[int]:
     """Return the line of each item of a valid document that is a list."""
-    root = _compose(text)
+    root = compose(text)
     return [item.start_mark.line + 1 for item in root.value] if root is not None else []
 
 

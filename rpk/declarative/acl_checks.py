@@ -18,22 +18,26 @@ from rpk.security.acl_questions import AUTHORIZER
 
 def acl_refusal(run: Run, desired: Desired, observed: Observed) -> Refusal | None:
     """Return the first user, ACL or role member that the cluster would reject. Raises RpkError."""
+    if member := next(invalid_members(desired, observed), None):
+        return member
+    refusal = next(invalid_names(desired, observed), None)
+    return None if refusal is None or may_be_apache_kafka(run) else refusal
+
+
+def invalid_members(desired: Desired, observed: Observed) -> Iterator[Refusal]:
+    """Yield a refusal for each new role member that is not a user."""
     for role, members in desired.roles.items():
         for member in sorted(members.difference(observed.roles.get(role, ()))):
             if not member.startswith("User:"):
                 problem = f"{member} cannot be a member: only users can have roles"
-                return Refusal("roles", role, problem, "use NAME or User:NAME", ("members",))
-    refusal = next(_invalid_users(desired, observed), None) or next(_invalid_acls(desired, observed), None)
-    return None if refusal is None or may_be_apache_kafka(run) else refusal
+                yield Refusal("roles", role, problem, "use NAME or User:NAME", ("members",))
 
 
-def _invalid_users(desired: Desired, observed: Observed) -> Iterator[Refusal]:
+def invalid_names(desired: Desired, observed: Observed) -> Iterator[Refusal]:
+    """Yield a refusal for each new user name, principal and host that only Apache Kafka accepts."""
     for name in desired.users:
         if name not in observed.users and (problem := user_name_error(name)):
             yield Refusal("users", name, problem, "choose another name", ("name",))
-
-
-def _invalid_acls(desired: Desired, observed: Observed) -> Iterator[Refusal]:
     accepted = {acl.principal for acl in observed.acls}
     for acl in desired.acls:
         if acl in observed.acls:

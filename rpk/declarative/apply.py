@@ -45,7 +45,7 @@ def command(
         str, Option("--revert-file", metavar="FILE", help="Where to save the file that reverts the changes.")
     ] = "",
     dry_run: Annotated[
-        bool, Option("--dry-run", help="Only show the plan, as rpk cluster plan does.")
+        bool, Option("--dry-run", help="Only show the plan. It needs the same permissions and secrets.")
     ] = False,
     ssh_config: SshConfig = None,
 ) -> None:
@@ -62,15 +62,14 @@ def command(
     A deployment section is confirmed and applied first: it creates, grows or upgrades the cluster on its hosts.
     """
     if dry_run:
-        plan.command(file, prune, update_secrets, ssh_config=ssh_config)
+        plan.show(file, ssh_config, prune=prune, update_secrets=update_secrets)
         return
-    from rpk.declarative.merging import read_source
     from rpk.declarative.session import Session
 
     if revert_file:
         _check_revert_file(revert_file, file)
     run = current()
-    source = read_source(file, run.environment)
+    source = plan.read(run, file, prune=prune)
     hosts = plan.plan_hosts(run, source, ssh_config)
     if hosts and hosts.steps:
         _confirm(run, hosts.steps, "Change the hosts")

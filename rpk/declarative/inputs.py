@@ -8,7 +8,8 @@ from collections.abc import Mapping
 
 from engine.config.url_credentials import mask_text
 from rpk.config.cluster_file import Secret
-from rpk.out.errors import UsageError
+from rpk.declarative.state import UNREAD
+from rpk.out.errors import RpkError, UsageError
 from rpk.system import files
 from rpk.wasm.code_file import read_file
 
@@ -51,6 +52,9 @@ class Inputs:
         """Return a variable, or a file without its last line break. An empty one is an error."""
         if bool(secret.file) == bool(secret.env):
             raise UsageError("needs exactly one of file and env")
+        return self._read_secret(secret)
+
+    def _read_secret(self, secret: Secret) -> str:
         if secret.env:
             value = self._environment.get(secret.env, "")
         else:
@@ -70,3 +74,20 @@ class Inputs:
         for secret in sorted(self.secrets, key=len, reverse=True):
             text = text.replace(secret, "[secret]")
         return mask_text(text)
+
+
+class OptionalSecrets(Inputs):
+    """Inputs that return `UNREAD` for a secret that is not available."""
+
+    def _read_secret(self, secret: Secret) -> str:
+        try:
+            return super()._read_secret(secret)
+        except RpkError:
+            return UNREAD
+
+
+class WithoutSecrets(Inputs):
+    """Inputs that return `UNREAD` for every secret."""
+
+    def _read_secret(self, secret: Secret) -> str:
+        return UNREAD

@@ -65,9 +65,11 @@ def _is_json_cluster_file(path: str) -> bool:
     return bool(names - {"properties"}) and names <= set(ClusterFile.__struct_fields__)
 
 
-def read_source(paths: Sequence[str], environment: Mapping[str, str]) -> Source:
+def read_source(
+    paths: Sequence[str], environment: Mapping[str, str], inputs: type[Inputs] = Inputs
+) -> Source:
     """Read trusted local files and directories as one source. Raises RpkError."""
-    parts = [Source.from_path(path, environment) for path in cluster_files(paths)]
+    parts = [Source.from_path(path, environment, inputs=inputs) for path in cluster_files(paths)]
     return parts[0] if len(parts) == 1 else MergedSource(parts)
 
 
@@ -101,16 +103,21 @@ class MergedSource(Source):
         for part in identified:
             if part.desired.cluster_id != identified[0].desired.cluster_id:
                 problem = f"differs from the one at {identified[0].document.locate(('cluster_id',))}"
-                raise part.document.error(("cluster_id",), problem, hint="use the files of one cluster")
+                part.document.reject(("cluster_id",), problem, hint="use the files of one cluster")
             self.desired.cluster_id = part.desired.cluster_id
         for part in parts:
             if part.deployment and self.deployment:
-                raise part.document.error(
+                part.document.reject(
                     ("deployment",), "is also in another file", hint="declare it in one file"
                 )
             self.deployment = self.deployment or part.deployment
         for kind in KINDS:
             self._merge(kind)
+
+    @property
+    def allows_pruning(self) -> bool:
+        """Whether any of the files states what `--prune` selects."""
+        return any(part.allows_pruning for part in self._parts)
 
     def error(self, refusal: Refusal) -> ConfigError:
         """Return a refusal as an error that names the file and line of its object."""
@@ -147,12 +154,12 @@ class MergedSource(Source):
                 owner = owners.setdefault(key, part)
                 if objects.setdefault(key, value) != value:
                     problem = f"{name_of(kind, key)} is declared differently at {owner.locate(kind, key)}"
-                    raise part.error(Refusal(kind, key, problem, "declare it in one file"))
+                    part.document.report(part.error(Refusal(kind, key, problem, "declare it in one file")))
         for part in self._parts:
             for key in part.desired.absent[kind]:
                 if key in owners:
                     problem = f"{name_of(kind, key)} is also declared at {owners[key].locate(kind, key)}"
-                    raise part.error(Refusal(kind, key, problem, "remove one of the two"))
+                    part.document.report(part.error(Refusal(kind, key, problem, "remove one of the two")))
         prefixes = (prefix for part in self._parts for prefix in part.desired.prefixes[kind])
         self.desired.prefixes[kind] = tuple(dict.fromkeys(prefixes))
         self.desired.absent[kind] = frozenset().union(*(part.desired.absent[kind] for part in self._parts))

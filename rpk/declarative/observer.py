@@ -13,7 +13,7 @@ from rpk.client.deadline import Deadline
 from rpk.client.kafka import client as kafka
 from rpk.client.kafka.acls import EVERY_ACL
 from rpk.client.kafka.client import KafkaClient
-from rpk.client.kafka.configs import GROUP, TOPIC
+from rpk.client.kafka.configs import GROUP, TOPIC, Config
 from rpk.client.kafka.data_loss import inherited_value
 from rpk.client.kafka.errors import broker_error
 from rpk.client.registry import RegistryClient
@@ -25,7 +25,7 @@ from rpk.config.settings import Settings, Value
 from rpk.declarative import schema_reader
 from rpk.declarative.mistakes import CHECKED_CONFIGS
 from rpk.declarative.source import ACL_FLAGS, ACL_LISTS
-from rpk.declarative.state import Desired, Observed, Subject, Topic, Transform, User
+from rpk.declarative.state import UNREAD, Desired, Observed, Subject, Topic, Transform, User
 from rpk.declarative.subject_names import context_of
 from rpk.declarative.topic_steps import CREATE_ONLY
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, result_or_raise, results_or_raise
@@ -56,6 +56,13 @@ class Unsupported(OperationFailed):
     default_name = "UNSUPPORTED"
 
 
+def is_denial(error: object) -> bool:
+    """Whether the cluster refused a request for lack of a permission, as opposed to rejecting the login."""
+    return isinstance(error, AuthError) and (
+        error.name.endswith("_AUTHORIZATION_FAILED") or str(error.code).startswith("403")
+    )
+
+
 def batches(items: Iterable[T]) -> Iterator[list[T]]:
     """Split into lists that fit into one request."""
     iterator = iter(items)
@@ -66,10 +73,15 @@ def batches(items: Iterable[T]) -> Iterator[list[T]]:
 class Observer:
     """A reader that fills `observed`, one kind at a time. Objects that `desired` neither declares nor deletes
     are only listed. With `all_topics`, as for an export, every topic that is not internal is read, and so are deleted
-    subjects and the settings of contexts.
+    subjects and the settings of contexts. With `skips_denied`, a topic that the caller may not describe, or its
+    configs, are removed from `desired` and listed in `unchecked`.
     """
 
-    def __init__(self, run: Run, desired: Desired, *, all_topics: bool = False) -> None:
+    def __init__(
+        self, run: Run, desired: Desired, *, all_topics: bool = False, skips_denied: bool = False
+    ) -> None:
+        self.unchecked: list[str] = []
+        self._skips_denied = skips_denied
         self._all_topics = all_topics
         self._run = run
         self._desired = desired
@@ -147,6 +159,8 @@ class Observer:
                     self.observed.internal_topics.append(each.name)
                 elif self._all_topics or self._is_relevant("topics", each.name):
                     topics.append(each)
+            if self._skips_denied:
+                self._skip_hidden_topics(client, {each.name for each in topics})
             for batch in batches(topics):
                 client.renew(self._run.timeout_s(REQUEST_S))
                 described = client.configs.describe(
@@ -156,12 +170,15 @@ class Observer:
                     configs = topic.error or described[topic.name]
                     if isinstance(configs, NotFound):
                         continue  # deleted meanwhile
+                    if self._skips_denied and is_denial(configs):
+                        configs = self._skip_configs(topic.name)
                     configs = result_or_raise(configs)
                     values = {each.name: each.value for each in configs if each.value is not None}
                     # The metadata of a partition that is moving lists both its old and its new replicas.
                     factor = values.pop("replication.factor", None)
                     values.pop(IMPORT_SOURCE, None)  # only a cutover may end an import
-                    self.observed.can_change_replicas = factor is not None
+                    if configs:
+                        self.observed.can_change_replicas = factor is not None
                     own = {
                         each.name
                         for each in configs
@@ -186,11 +203,29 @@ class Observer:
                         },
                     )
 
+    def _skip_hidden_topics(self, client: KafkaClient, listed: set[str]) -> None:
+        """A listing omits the topics that the caller may not describe, which would then seem to be missing."""
+        desired, hidden = self._desired, []
+        for batch in batches(sorted({*desired.topics, *desired.absent.get("topics", ())} - listed)):
+            client.renew(self._run.timeout_s(REQUEST_S))
+            hidden += [each.name for each in client.metadata(batch).topics if is_denial(each.error)]
+        for name in hidden:
+            desired.topics.pop(name, None)
+        if hidden:
+            self.unchecked.append(f"topic {', '.join(hidden)}: {client.principal} may not describe it")
+
+    def _skip_configs(self, name: str) -> list[Config]:
+        if declared := self._desired.topics.get(name):
+            self._desired.topics[name] = declared._replace(configs={})
+            self.unchecked.append(f"the configs of topic {name}: describe_configs is not permitted")
+        return []
+
     def _users(self) -> None:
         for name, mechanisms in Users(self._run).mechanisms().items():
             declared = self._desired.users.get(name, User())
             mechanism = declared.mechanism if declared.mechanism in mechanisms else mechanisms[0]
-            accepts = self.accepts(name, declared.password, mechanism) if declared.password else None
+            password = None if declared.password == UNREAD else declared.password
+            accepts = self.accepts(name, password, mechanism) if password else None
             others = tuple(each for each in mechanisms if each != mechanism)
             self.observed.users[name] = User(mechanism, accepts=accepts, other_mechanisms=others)
 
@@ -240,6 +275,13 @@ class Observer:
         except (Unsupported, NotFound):
             if is_needed:
                 raise
+        except AuthError as error:
+            if not (self._skips_denied and is_denial(error)):
+                raise
+            self._desired.acls = {
+                acl: None for acl in self._desired.acls if not registry_acls.is_registry_acl(acl)
+            }
+            self.unchecked.append(f"the ACLs of the registry: {error.as_json()['message']}")
         # The file cannot express the others, such as ACLs on delegation tokens, so they are left alone.
         self.observed.acls = dict.fromkeys(
             acl for acl in acls if acl.resource_type in {*ACL_LISTS, *ACL_FLAGS}
@@ -318,7 +360,7 @@ class Observer:
         except OperationFailed as error:
             if error.reason != "TRANSFORMS_DISABLED":
                 raise
-            deployed = []
+            deployed, self.observed.lists_transforms = [], False
         for each in deployed:
             settings = {
                 "input_topic": each["input_topic"],

@@ -29,7 +29,9 @@ def unportable_subjects(subjects: Mapping[str, Subject]) -> dict[str, str]:
 def of_objects(state: Observed) -> Iterator[str]:
     """Describe the observed objects, and their parts, that an export omits."""
     properties = state.properties.items()
-    yield from _listed("secret properties", (name for name, value in properties if value == HIDDEN))
+    yield from _listed(
+        "the values of secret properties", (name for name, value in properties if value == HIDDEN)
+    )
     yield from _listed(
         "the credentials in the properties",
         (name for name, value in properties if value != HIDDEN and is_masked(mask_setting(value))),

@@ -10,7 +10,7 @@ from rpk.config.run import current
 from rpk.config.shared_flags import SshConfig
 from rpk.declarative import views
 from rpk.declarative.steps import Plan
-from rpk.out.errors import DifferencesFound
+from rpk.out.errors import DifferencesFound, UsageError
 from rpk.out.tables import Text
 
 if TYPE_CHECKING:
@@ -44,20 +44,49 @@ def command(
     Compares the file with the cluster itself; there is no saved state. The cluster validates the changes, and nothing is changed.
     A file that cannot be applied is reported with its line, and the exit status is 2. A secret that cannot be compared is noted,
     and is not a difference.
+
+    It needs only the permission to describe, and none of the file's secrets. What it then cannot check is listed on stderr.
     """
+    show(file, ssh_config, prune=prune, update_secrets=update_secrets, exit_code=exit_code, is_review=True)
+
+
+def read(run: Run, paths: list[str], *, prune: bool, is_review: bool = False) -> Source:
+    """Read the files of the command line. Raises RpkError, also if `--prune` could select nothing."""
+    from rpk.declarative.inputs import Inputs, OptionalSecrets
     from rpk.declarative.merging import read_source
+
+    source = read_source(paths, run.environment, OptionalSecrets if is_review else Inputs)
+    if prune and not source.allows_pruning:
+        raise UsageError(
+            f"--prune selects nothing, because there is no prune or absent section in {', '.join(paths)}",
+            hint='add one such as prune: {topics: ["*"]}, or prune: {} to reset only the undeclared settings of declared objects',
+        )
+    return source
+
+
+def show(
+    file: list[str],
+    ssh_config: str | None,
+    *,
+    prune: bool,
+    update_secrets: bool,
+    exit_code: bool = False,
+    is_review: bool = False,
+) -> None:
+    """Print the plan. Unless it `is_review`, it needs the permissions and secrets of an apply."""
     from rpk.declarative.session import Session
 
     run = current()
-    source = read_source(file, run.environment)
+    source = read(run, file, prune=prune, is_review=is_review)
     hosts = plan_hosts(run, source, ssh_config)
     plan, cluster_id = Plan(notes=["the other sections are planned once the cluster exists"]), ""
     if cluster := hosts.cluster if hosts else run:
-        session = Session(cluster, source, prune=prune, update_secrets=update_secrets)
+        session = Session(cluster, source, prune=prune, update_secrets=update_secrets, is_review=is_review)
         session.check()
         plan, cluster_id = session.plan, session.observed.cluster_id
     steps = plan.steps = [*(hosts.steps if hosts else ()), *plan.steps]
-    shown = (views.table(steps), Text(f"Plan: {views.summary(steps)}.")) if steps else (Text("No changes."),)
+    verdict = "No changes in the parts that were checked." if plan.unchecked else "No changes."
+    shown = (views.table(steps), Text(f"Plan: {views.summary(steps)}.")) if steps else (Text(verdict),)
     run.out.document(views.as_data(plan, cluster_id), *shown)
     views.print_warnings(run.out, plan)
     if hosts and hosts.error:

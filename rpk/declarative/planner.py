@@ -10,7 +10,7 @@ from engine.config.url_credentials import is_masked, mask_setting
 from rpk.client.kafka.data_loss import UNKNOWN, property_loss
 from rpk.declarative.mistakes import likely_mistakes, misplaced_asterisk
 from rpk.declarative.schema_steps import registry_steps, subject_steps
-from rpk.declarative.state import HIDDEN, KEY_PAIRS, Desired, Observed, Transform
+from rpk.declarative.state import HIDDEN, KEY_PAIRS, UNREAD, Desired, Observed, Transform
 from rpk.declarative.steps import CREATE, DELETE, RESET, UPDATE, Change, Plan, Refusal, Step
 from rpk.declarative.topic_steps import topic_steps
 
@@ -71,10 +71,16 @@ def plan(
             result.refusals.append(item)
         elif not item.unverifiable:
             (result.withheld if item.prunes and not prune else result.steps).append(item)
-        elif not is_written(item):
+        elif not is_written(item) and not has_unread_secret(desired, item.kind, item.key):
             effect = "apply sets it" if update_secrets else "--update-secrets=false skips it"
             result.notes.append(f"{_SECRET_NAMES[item.kind].format(item.key)} cannot be compared; {effect}")
             result.secrets += [item] if update_secrets else []
+    result.unchecked += [
+        f"{name.format(key)}: its secret is not available"
+        for kind, name in _SECRET_NAMES.items()
+        for key in desired.of(kind)
+        if has_unread_secret(desired, kind, key)
+    ]
     if any(step.early for step in result.steps):
         result.steps = [
             step._replace(early=True) if step.kind in ("registry", "schemas") else step
@@ -96,6 +102,14 @@ def plan(
     return result
 
 
+def has_unread_secret(desired: Desired, kind: str, key: object) -> bool:
+    """Whether the object is declared with a secret that was not available."""
+    declared = desired.of(kind).get(key) if kind in _SECRET_NAMES else None
+    if declared is None or kind == "properties":
+        return bool(declared == UNREAD)
+    return UNREAD in ((declared.password,) if kind == "users" else declared.env.values())
+
+
 def _deleted(kind: str, desired: Desired, observed: Observed) -> list[Any]:
     return [key for key in observed.of(kind) if desired.deletes(kind, key)]
 
@@ -110,6 +124,7 @@ def _properties(desired: Desired, observed: Observed, *, prune: bool) -> Items:
         secret: name
         for name, secret in KEY_PAIRS.items()
         if desired.properties.get(name)
+        and desired.properties[name] not in (HIDDEN, UNREAD)
         and observed.effective.get(name) not in (desired.properties[name], HIDDEN)
         and observed.effective.get(secret)
     }
@@ -123,7 +138,12 @@ def _properties(desired: Desired, observed: Observed, *, prune: bool) -> Items:
     for name, value in desired.properties.items():
         old = observed.effective.get(name)
         is_hidden = old == HIDDEN or (old != value and old == mask_setting(value))
-        if is_hidden and value not in (None, HIDDEN) and name not in rotated:
+        if value == HIDDEN:  # as exported: the cluster keeps its value
+            if name not in observed.properties:
+                yield f"the secret property {name} is not set, and the file has no value for it"
+        elif value == UNREAD and name in observed.properties and name not in rotated:
+            continue
+        elif is_hidden and value is not None and name not in rotated:
             shown_value = HIDDEN if name in desired.secret_properties else _text(value)
             change = Change("value", shown_value, shown_value)
             yield Step("properties", UPDATE, name, (change,), value, unverifiable=True)
@@ -203,7 +223,15 @@ def _acls(desired: Desired, observed: Observed) -> Items:
             yield Refusal("acls", acl, *asterisk, ("topics",))
         else:
             yield Step("acls", CREATE, acl)
-    yield from (Step("acls", DELETE, acl) for acl in _deleted("acls", desired, observed))
+    deleted = _deleted("acls", desired, observed)
+    yield from (Step("acls", DELETE, acl) for acl in deleted)
+    if "*" in desired.prefixes.get("acls", ()) and (
+        spared := observed.acls.keys() - {*desired.acls, *deleted}
+    ):
+        yield (
+            f'"*" does not select {len(spared)} undeclared ACL(s) of the registry or with a host name; '
+            "to delete them, list them under absent"
+        )
 
 
 def _quotas(desired: Desired, observed: Observed) -> Items:
@@ -292,6 +320,6 @@ def _transform_changes(declared: Transform, existing: Transform) -> list[Change]
         )
     for key in sorted({*declared.env, *existing.env}):
         old, new = existing.env.get(key), declared.env.get(key)
-        if old != new and not (old == HIDDEN and new is not None):
+        if old != new and not (None not in (old, new) and (old == HIDDEN or new == UNREAD)):
             changes.append(Change(f"env {key}", *(None if each is None else HIDDEN for each in (old, new))))
     return changes

@@ -47,11 +47,7 @@ def sections(state: State) -> Json:
     """Return the sections that declare these objects."""
     return _without_defaults(
         {
-            "properties": {
-                name: mask_setting(value)
-                for name, value in sorted(state.properties.items())
-                if value != HIDDEN
-            },
+            "properties": {name: mask_setting(value) for name, value in sorted(state.properties.items())},
             "topics": [
                 _without_defaults(
                     {
@@ -122,8 +118,13 @@ def revert_file(steps: Sequence[Step], desired: Desired, observed: Observed) -> 
             if key in KEY_PAIRS and step.irreversible:
                 continue  # restoring half of a key pair would break the login
             # A masked URL would keep the new credentials instead of restoring the previous ones.
-            if key not in desired.secret_properties and not is_masked(mask_setting(observed.properties[key])):
-                before.properties[key] = observed.properties[key]
+            value = observed.properties[key]
+            if (
+                key not in desired.secret_properties
+                and value != HIDDEN
+                and not is_masked(mask_setting(value))
+            ):
+                before.properties[key] = value
         elif kind != "users":
             before.of(kind)[key] = observed.of(kind)[key]
     absent |= {"acls": _acls(absent["acls"]), "quotas": [_entity(each) for each in absent["quotas"]]}

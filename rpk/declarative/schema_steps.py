@@ -29,7 +29,7 @@ def registry_steps(desired: Desired, observed: Observed) -> Iterator[Step]:
 
 def subject_steps(desired: Desired, observed: Observed, *, prune: bool) -> Iterator[Step | Refusal | str]:
     """Yield the steps, refusals and notes for subjects."""
-    yield from _duplicate_ids(desired.schemas)
+    yield from duplicate_ids(desired.schemas)
     items = list(_differences(desired, observed, prune=prune))
     steps = [each for each in items if isinstance(each, Step)]
     yield from (each for each in items if not isinstance(each, Step))
@@ -59,7 +59,8 @@ def _differences(desired: Desired, observed: Observed, *, prune: bool) -> Iterat
             yield Step("schemas", DELETE, name, payload=subject)
 
 
-def _duplicate_ids(subjects: Mapping[str, Subject]) -> Iterator[Refusal]:
+def duplicate_ids(subjects: Mapping[str, Subject]) -> Iterator[Refusal]:
+    """Yield a refusal for each schema that has the ID of another one."""
     owners: dict[tuple[str, int], tuple[str, Schema]] = {}
     for name, subject in subjects.items():
         for schema in subject.versions:

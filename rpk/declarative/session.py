@@ -10,16 +10,18 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from rpk.client.kafka import client as kafka
+from rpk.client.kafka.permissions import require_cluster_permission
 from rpk.config.run import Run
 from rpk.declarative import planner, rendering
 from rpk.declarative.acl_checks import acl_refusal, may_be_apache_kafka
 from rpk.declarative.executor import Executor
 from rpk.declarative.lockout import Caller, affects_access, lockouts
-from rpk.declarative.observer import Observer, Unsupported
+from rpk.declarative.observer import Observer, Unsupported, is_denial
 from rpk.declarative.placement import check_placement, is_move
-from rpk.declarative.source import Source
+from rpk.declarative.source import REVERT_COMMENT, Source
 from rpk.declarative.state import KINDS, Observed
 from rpk.declarative.steps import CREATE, UPDATE, Plan, Refusal, Step
+from rpk.declarative.visibility import may_be_hidden
 from rpk.declarative.written_secrets import WrittenSecrets
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError
 from rpk.security.acl_questions import allows_without_acls
@@ -83,6 +85,8 @@ class Outcome:
 class Session:
     """The plan of one cluster file against one cluster. The constructor reads the cluster, and raises
     RpkError if it cannot. A caller that applies repeatedly passes the same `written` to each session.
+
+    A session that `is_review` is never applied. It lists in `plan.unchecked` what the caller may not read or validate.
     """
 
     def __init__(
@@ -93,17 +97,16 @@ class Session:
         prune: bool = False,
         update_secrets: bool = True,
         written: WrittenSecrets | None = None,
+        is_review: bool = False,
     ) -> None:
+        self._is_review = is_review
         self._run = run
         self._source = source
         self._prune = prune
         self._written = written or WrittenSecrets()
         if prune and any(source.desired.prefixes.values()) and not source.document.has_end_marker:
-            raise source.document.error(
-                ("prune",),
-                "the file must end with a line of three dots (...) to be used for pruning",
-                hint="add that line; it shows that the file was not cut off, which would delete the rest",
-            )
+            raise source.missing_end_marker()
+        is_empty = not any(map(source.desired.concerns, KINDS)) and not source.deployment
         if not source.has_normalized_addresses and not may_be_apache_kafka(run):
             source.normalize_addresses()
         self._observer = self._observe()
@@ -118,7 +121,14 @@ class Session:
         check_placement(run, source.desired, self.observed, self.plan)
         self._skipped: list[Step] = []
         self._revert_path = ""
-        if not any(map(source.desired.concerns, KINDS)) and not source.deployment:
+        self.plan.unchecked[:0] = self._observer.unchecked
+        if prune and is_review:
+            self.plan.unchecked += [
+                f"undeclared {kind}: some may be hidden from {run.settings.principal}"
+                for kind in ("topics", "schemas")
+                if source.desired.prefixes.get(kind) and may_be_hidden(run, source.desired, kind)
+            ]
+        if is_empty:
             self.plan.notes.append(f"{source.document.path} declares nothing")
 
     def require_safe(self) -> None:
@@ -156,7 +166,7 @@ class Session:
 
     def _write_revert_file(self, steps: Sequence[Step]) -> None:
         steps = [step for step in steps if not is_move(step) and not step.unverifiable]
-        comments = ["To revert: rpk cluster apply --prune -f FILE"]
+        comments = [REVERT_COMMENT]
         comments += [
             f"Not reverted: {step.kind} {step.name}: {step.irreversible}"
             for step in steps
@@ -289,7 +299,7 @@ class Session:
 
     def _observe(self, kinds: set[str] | None = None) -> Observer:
         source, desired = self._source, self._source.desired
-        observer = Observer(self._run, desired)
+        observer = Observer(self._run, desired, skips_denied=self._is_review)
         if desired.cluster_id not in ("", observer.observed.cluster_id):
             declared = desired.cluster_id
             if len(declared) > _CLUSTER_ID_CHARS_MAX:
@@ -305,16 +315,38 @@ class Session:
                 except Unsupported as error:
                     if desired.of(kind):
                         raise source.error(Refusal(kind, None, error.message, error.hint)) from error
+                    if self._prune and desired.prefixes[kind]:
+                        observer.unchecked.append(f"undeclared {kind}: {error.message}")
+                    desired.prefixes[kind] = ()
+                except AuthError as error:
+                    # Without --prune, an export's prefixes only count what it would delete.
+                    if self._prune or desired.of(kind) or not is_denial(error):
+                        self._skip_denied(observer, kind, error)
+                    desired.forget(kind)
+                    continue
                 if kind == "properties" and kinds is None:
                     source.type_properties(observer.property_schema)
         deletes_topics = any(desired.deletes("topics", name) for name in observer.observed.topics)
         if deletes_topics and not desired.concerns("transforms") and observer.observed.can_change_replicas:
-            with suppress(Unsupported):
-                observer.read("transforms")  # topics that transforms use must not be deleted
+            try:
+                with suppress(Unsupported):
+                    observer.read("transforms")  # topics that transforms use must not be deleted
+            except AuthError as error:
+                self._skip_denied(observer, "transforms", error)
         return observer
+
+    def _skip_denied(self, observer: Observer, kind: str, error: AuthError) -> None:
+        """Continue a review without the objects of `kind`. Raises the error in all other cases."""
+        if not (self._is_review and is_denial(error)):
+            raise error
+        observer.observed.of(kind).clear()
+        observer.unchecked.append(f"{kind}: {error.as_json()['message']}")
 
     def _lockout(self) -> Refusal | None:
         if not any(map(affects_access, self.plan.steps)):
+            return None
+        if self._is_review and not self._may_alter_cluster():
+            self.plan.unchecked.append("whether the plan locks out the user who applies it")
             return None
         unread = set()
         for kind in ("properties", "roles", "acls"):
@@ -343,6 +375,15 @@ class Session:
         )
         return next(lockouts(self.plan.steps, self.observed, caller), None)
 
+    def _may_alter_cluster(self) -> bool:
+        """Whether the caller could apply changes of access, so that a lockout would concern it."""
+        with kafka.connect(self._run) as client:
+            try:
+                require_cluster_permission(client, "alter", "cannot change ACLs")
+            except AuthError:
+                return False
+        return True
+
     def _rejection(self) -> Refusal | None:
         executor = Executor(self._run, validate_only=True)
         # Properties are validated together. Without other changes, a plan must not need the permission to write.
@@ -352,8 +393,22 @@ class Session:
             for step in self.plan.writes
             if not step.unverifiable or (has_properties and step.kind == "properties")
         ]
+        unread = {
+            each.kind
+            for each in steps
+            if planner.has_unread_secret(self._source.desired, each.kind, each.key)
+        }
+        for kind in sorted(unread - {"users"}):  # no cluster validates users
+            self.plan.unchecked.append(
+                f"whether the cluster accepts the changes to {kind}: they need a secret"
+            )
+        steps = [step for step in steps if step.kind not in unread]
+        denied: dict[str, str] = {}
         for step, error in executor.results(steps):
             if error is None:
+                continue
+            if self._is_review and is_denial(error):
+                denied.setdefault(step.kind, error.cause or error.message)
                 continue
             if error.retryable or isinstance(error, AuthError):
                 raise error
@@ -364,6 +419,9 @@ class Session:
                 key = next((each.key for each in step.changes if each.key in problem), None)
                 field_path = ("configs", key) if key and step.kind == "topics" and "." in key else ()
                 return Refusal(culprit.kind, culprit.key, problem, error.hint, field_path)
+        self.plan.unchecked += [
+            f"whether the cluster accepts the changes to {kind}: {cause}" for kind, cause in denied.items()
+        ]
         self.plan.notes += dict.fromkeys(map(self._source.inputs.redacted, executor.notes))
         return None
 

@@ -23,6 +23,7 @@ from rpk.declarative.state import (
     KINDS,
     REGISTRY_DEFAULTS,
     SUBJECT_SETTINGS,
+    UNREAD,
     Desired,
     Entity,
     Schema,
@@ -46,11 +47,13 @@ ACL_LISTS = {
 }
 ACL_FLAGS = {"cluster": "kafka-cluster", "registry": ""}
 """Singleton resource types, and the name of their only resource."""
+REVERT_COMMENT = "To revert: rpk cluster apply --prune -f FILE"
+"""The first line of a revert file, which identifies it."""
 QUOTA_PARTS = {"client-id": "client_id", "client-id-prefix": "client_id_prefix", "ip": "ip", "user": "user"}
 
 
 class Source:
-    """A parsed cluster file. Errors are raised as ConfigError with the offending line."""
+    """A parsed cluster file. Errors are ConfigErrors with the offending line, which the document raises or collects."""
 
     def __init__(self, document: Document, inputs: Inputs, *, any_engine: bool = True) -> None:
         self.document = document
@@ -63,23 +66,47 @@ class Source:
         if file.deployment and file.deployment.release.file:
             file.deployment.release.file = inputs.path(file.deployment.release.file)
         for name, value in file.properties.items():
-            self._add("properties", name, self._property(name, value), ("properties", name))
+            with document.reporting():
+                self._add("properties", name, self._property(name, value), ("properties", name))
         for name, text in file.registry.items():
-            with self._errors_at("registry", name):
+            with self._checking("registry", name):
                 self._add("registry", name, setting(name, text, REGISTRY_DEFAULTS), ("registry", name))
         for kind in (kind for kind in KINDS if kind not in ("properties", "registry")):
             for at, item in enumerate(getattr(file, kind)):
-                with self._errors_at(kind, at):
-                    objects = list(self._objects(kind, item, (kind, at)))
-                for key, value in objects:
-                    self._add(kind, key, value, (kind, at))
+                # The configs of a topic or group can be checked whatever its other fields are.
+                if document.is_decoded(kind, at) or (kind in ("topics", "groups") and item and item.name):
+                    with self._checking(kind, at):
+                        for key, value in self._objects(kind, item, (kind, at)):
+                            self._add(kind, key, value, (kind, at))
         for kind in KINDS:
             self._read_deletions(kind, file)
 
     @classmethod
-    def from_path(cls, path: str, environment: Mapping[str, str], *, any_engine: bool = True) -> Source:
+    def from_path(
+        cls,
+        path: str,
+        environment: Mapping[str, str],
+        *,
+        any_engine: bool = True,
+        inputs: type[Inputs] = Inputs,
+    ) -> Source:
         """Read a trusted local file, which may reference any file or environment variable."""
-        return cls(read_document(path), Inputs(os.path.dirname(path), environment), any_engine=any_engine)
+        return cls(read_document(path), inputs(os.path.dirname(path), environment), any_engine=any_engine)
+
+    @property
+    def allows_pruning(self) -> bool:
+        """Whether the file states what `--prune` selects. A revert file may select only settings."""
+        return bool(self.document.keys & {"prune", "absent"}) or self.document.begins_with(
+            f"# {REVERT_COMMENT}"
+        )
+
+    def missing_end_marker(self) -> ConfigError:
+        """Return the error for pruning with a file that may have been cut off."""
+        return self.document.error(
+            ("prune",),
+            "the file must end with a line of three dots (...) to be used for pruning",
+            hint="add that line; it shows that the file was not cut off, which would delete the rest",
+        )
 
     def mentions(self, kind: str, key: object) -> bool:
         """Whether the file declares the object or lists it as absent."""
@@ -130,7 +157,7 @@ class Source:
         """Convert the declared properties to the cluster's canonical names and types."""
         names, desired, typed = properties.aliases(schema), self.desired, {}
         for name, value in desired.properties.items():
-            with self._errors_at("properties", name):
+            with self._checking("properties", name):
                 if name not in names:
                     raise properties.unknown_property_error(name, list(names))
                 if name in properties.NEVER_WRITTEN:
@@ -139,21 +166,29 @@ class Source:
                     raise UsageError(f"is set twice, also as {names[name]} or another alias")
                 if schema[names[name]].get("is_secret") and name not in desired.secret_properties:
                     refuse_placeholder(value)
-                typed[names[name]] = property_value(schema[names[name]], name, value)
-            self._locations["properties", names[name]] = self._locations["properties", name]
-            if name in desired.secret_properties or schema[names[name]].get("is_secret"):
-                desired.secret_properties.add(names[name])
+                typed[names[name]] = (
+                    value if value == UNREAD else property_value(schema[names[name]], name, value)
+                )
+                self._locations["properties", names[name]] = self._locations["properties", name]
+                if name in desired.secret_properties or schema[names[name]].get("is_secret"):
+                    desired.secret_properties.add(names[name])
         desired.properties = typed
         absent = set()
         for name in sorted(desired.absent.get("properties", ())):
-            with self._errors_at(*self._locations["properties", name]):
+            with self._checking(*self._locations["properties", name]):
                 if name not in names:
                     raise properties.unknown_property_error(name, list(names))
                 if names[name] in typed:
                     raise UsageError(f"{name} is also declared")
-            self._locations["properties", names[name]] = self._locations["properties", name]
-            absent.add(names[name])
+                self._locations["properties", names[name]] = self._locations["properties", name]
+                absent.add(names[name])
         desired.absent["properties"] = frozenset(absent)
+
+    @contextmanager
+    def _checking(self, *steps: str | int) -> Iterator[None]:
+        """Report an error that ends the block, with the line of `steps`."""
+        with self.document.reporting(), self._errors_at(*steps):
+            yield
 
     @contextmanager
     def _errors_at(self, *steps: str | int) -> Iterator[None]:
@@ -167,21 +202,25 @@ class Source:
 
     def _add(self, kind: str, key: object, value: object, steps: Steps) -> None:
         if self.desired.of(kind).setdefault(key, value) != value:
-            raise self.document.error(steps, f"{name_of(kind, key)} is listed twice, with different values")
+            self.document.reject(steps, f"{name_of(kind, key)} is listed twice, with different values")
         self._locations.setdefault((kind, key), steps)
 
     def _read_deletions(self, kind: str, file: cluster_file.ClusterFile) -> None:
         prefixes = []
         for at, prefix in enumerate(getattr(file.prune, kind)):
+            if not self.document.is_decoded("prune", kind, at):
+                continue
             if "*" in prefix and prefix != "*":
                 hint = f"remove the asterisk: {prefix.partition('*')[0]} already matches as a prefix"
-                raise self.document.error(("prune", kind, at), "only a lone * is a wildcard", hint=hint)
-            with self._errors_at("prune", kind, at):
+                self.document.reject(("prune", kind, at), "only a lone * is a wildcard", hint=hint)
+            with self._checking("prune", kind, at):
                 prefixes.append(_prefix(kind, prefix))
         self.desired.prefixes[kind] = tuple(prefixes)
         keys = set()
         for at, item in enumerate(getattr(file.absent, kind)):
-            with self._errors_at("absent", kind, at):
+            if not self.document.is_decoded("absent", kind, at):
+                continue
+            with self._checking("absent", kind, at):
                 for key in _acls(item) if kind == "acls" else [_entity(item) if kind == "quotas" else item]:
                     if key in self.desired.of(kind):
                         raise UsageError(f"{name_of(kind, key)} is also declared")
@@ -207,7 +246,11 @@ class Source:
         elif kind == "acls":
             yield from ((acl, None) for acl in _acls(item))
         elif kind == "quotas":
-            yield _entity(item), {key: parse_quota_value(text, key, key) for key, text in item.limits.items()}
+            limits = {}
+            for key, text in item.limits.items():
+                with self._checking(*steps, "limits", key):
+                    limits[key] = parse_quota_value(text, key, key)
+            yield _entity(item), limits
         elif kind == "schemas":
             yield item.name, self._subject(item, steps)
         elif kind == "groups":
@@ -233,7 +276,7 @@ class Source:
         check_versions(versions)
         settings = {}
         for name, text in item.settings.items():
-            with self._errors_at(*steps, "settings", name):
+            with self._checking(*steps, "settings", name):
                 settings[name] = setting(name, text, SUBJECT_SETTINGS, allow_empty=True)
         return Subject(item.compatibility, versions, settings=settings)
 
@@ -280,7 +323,7 @@ def _check_object_count(document: Document, file: cluster_file.ClusterFile) -> N
     for parent, sections in (((), file), (("absent",), file.absent)):
         for kind in KINDS:
             for at, item in enumerate(getattr(sections, kind)):
-                count += _acl_count(item) if kind == "acls" else 1
+                count += _acl_count(item) if kind == "acls" and document.is_decoded(*parent, kind, at) else 1
                 if count > OBJECTS_MAX:
                     raise document.error(
                         (*parent, kind, at),

@@ -9,6 +9,7 @@ from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from rpk.client.kafka.acls import Acl
+from rpk.client.kafka.addresses import is_acl_host
 
 KINDS = (
     "properties",
@@ -27,6 +28,8 @@ HOSTS = "hosts"
 """The kind of the steps of the deployment section."""
 HIDDEN = "[secret]"
 """The placeholder that brokers return for a secret value."""
+UNREAD = "[secret that was not read]"
+"""The placeholder for a secret of the file that is not available. A state that has one is never applied."""
 KEY_PAIRS = {
     "cloud_storage_access_key": "cloud_storage_secret_key",
     "cloud_storage_azure_storage_account": "cloud_storage_azure_shared_key",
@@ -37,6 +40,7 @@ KEY_PAIRS = {
 REGISTRY_DEFAULTS = {"compatibility": "BACKWARD", "normalize": "false", "mode": "READWRITE"}
 """The registry's global settings that a file can declare, with their defaults."""
 SUBJECT_SETTINGS = ("mode", "normalize", "compatibilityGroup")
+_REGISTRY_RESOURCES = ("subject", "registry")
 _EMPTY: Mapping[str, Any] = MappingProxyType({})
 
 Entity = tuple[tuple[str, str | None], ...]
@@ -179,6 +183,8 @@ class Observed(State):
     """For each declared subject with an ID or version number that is taken, the description of the conflict."""
     schema_referrers: dict[tuple[str, int], list[tuple[str, int]]] = field(default_factory=dict)
     """For each (subject, version) that `--prune` would delete, the live versions that reference it."""
+    lists_transforms: bool = True
+    """False if transforms are disabled, which hides those that are deployed."""
     reports_set_defaults: bool = True
     """Whether `properties` includes those that were set to their default value."""
 
@@ -196,6 +202,11 @@ class Desired(State):
         """Whether the file declares or deletes objects of this kind."""
         return bool(self.of(kind) or self.prefixes.get(kind) or self.absent.get(kind))
 
+    def forget(self, kind: str) -> None:
+        """Neither declare nor delete objects of this kind."""
+        self.of(kind).clear()
+        self.prefixes[kind], self.absent[kind] = (), frozenset()
+
     def deletes(self, kind: str, key: Any) -> bool:  # noqa: ANN401 - the key of any kind
         """Whether `--prune` deletes the object with this key."""
         if key in self.of(kind):
@@ -205,7 +216,23 @@ class Desired(State):
         text = key.principal if kind == "acls" else name_of(kind, key)
         if kind == "topics" and is_managed_by_another_program(text):
             return False
-        return any(prefix == "*" or text.startswith(prefix) for prefix in self.prefixes.get(kind, ()))
+        prefixes = self.prefixes.get(kind, ())
+        if "*" in prefixes and not (kind == "acls" and self.wildcard_spares(key)):
+            return True
+        return text.startswith(prefixes)
+
+    def wildcard_spares(self, acl: Acl) -> bool:
+        """Whether `*` does not select the ACL, because an export may have left it out.
+
+        An export lacks the registry's ACLs if it could not reach the registry, and then has no schemas either.
+        """
+        if acl.resource_type not in _REGISTRY_RESOURCES:
+            return not is_acl_host(acl.host)
+        return not (
+            self.concerns("schemas")
+            or self.concerns("registry")
+            or any(each.resource_type in _REGISTRY_RESOURCES for each in self.acls)
+        )
 
 
 def is_managed_by_another_program(topic: str) -> bool:

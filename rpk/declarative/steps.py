@@ -113,7 +113,7 @@ class Refusal(NamedTuple):
     key: Any
     problem: str
     hint: str | None = None
-    field: tuple[str, ...] = ()
+    field: tuple[str | int, ...] = ()
     """The path of YAML keys from the object to the offending line."""
 
 
@@ -129,6 +129,8 @@ class Plan:
     notes: list[str] = field(default_factory=list)
     mistakes: list[str] = field(default_factory=list)
     """The notes that warn of a likely mistake."""
+    unchecked: list[str] = field(default_factory=list)
+    """The parts of the file that were not compared or validated, for lack of a permission or a secret."""
 
     @property
     def writes(self) -> list[Step]:

@@ -16,7 +16,7 @@ Prune: TypeAlias = Annotated[
     bool,
     Option(
         "--prune",
-        help="Also delete what the file's prune and absent sections select, and reset undeclared settings.",
+        help="Also delete what the file's prune and absent sections select, and reset undeclared settings. Needs one of them.",
     ),
 ]
 UpdateSecrets: TypeAlias = Annotated[
@@ -32,6 +32,7 @@ OUTPUT = {
     "steps": "list of {action, kind, name, changes: list of {key, old, new}, warning, irreversible, diff}",
     "withheld": "list of the same; the steps that --prune would add",
     "notes": "list of strings",
+    "unchecked": "list of strings: what was not compared or validated, for lack of a permission or a secret",
 }
 WARNINGS_MAX = 20
 DIFF_LINES_MAX = 200
@@ -48,7 +49,13 @@ _COLUMNS = (
 def as_data(plan: Plan, cluster_id: str) -> dict[str, Any]:
     """Return the fields of `OUTPUT`."""
     steps, withheld = ([_step(step) for step in each] for each in (plan.steps, plan.withheld))
-    return {"cluster_id": cluster_id, "steps": steps, "withheld": withheld, "notes": plan.notes}
+    return {
+        "cluster_id": cluster_id,
+        "steps": steps,
+        "withheld": withheld,
+        "notes": plan.notes,
+        "unchecked": plan.unchecked,
+    }
 
 
 def _step(step: Step) -> dict[str, Any]:
@@ -111,5 +118,11 @@ def print_warnings(out: Output, plan: Plan) -> None:
     mistakes = set(plan.mistakes)
     for note in plan.notes:
         (out.warning if note in mistakes else out.notice)(note)
+    for each in plan.unchecked[:WARNINGS_MAX]:
+        out.warning(f"not checked: {each}")
+    if len(plan.unchecked) > WARNINGS_MAX:
+        out.warning(
+            f"{len(plan.unchecked) - WARNINGS_MAX} more parts were not checked; --format json lists them"
+        )
     if plan.withheld:
         out.notice(f"--prune would add: {summary(plan.withheld)}")

@@ -92,6 +92,13 @@ class ConfigError(UsageError):
     """A settings file, variable or -X value is wrong. Exit 2."""
 
     default_name = "INVALID_SETTING"
+    line: int | None = None
+    """The line of the file that the message names, if any."""
+
+    def at_line(self, line: int | None) -> ConfigError:
+        """Set `line`, and return this error."""
+        self.line = line
+        return self
 
 
 class TransientError(RpkError):

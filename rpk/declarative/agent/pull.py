@@ -75,6 +75,10 @@ def _source(settings: AgentSettings, name: str, data: bytes, inputs: Inputs) -> 
         raise ConfigError(f"{name} is empty or may be cut off", hint="end it with a line of three dots (...)")
     source = Source(document, inputs)
     for kind in KINDS:
+        if not settings.file.allow.prune and kind not in settings.file.allow.kinds:
+            source.desired.prefixes[
+                kind
+            ] = ()  # an export has them for every kind, and they have no effect here
         if source.desired.concerns(kind) and kind not in settings.file.allow.kinds:
             hint = "add them to allow.kinds on the agent's host"
             raise source.error(Refusal(kind, None, f"the agent may not change {kind}", hint))

@@ -9,7 +9,7 @@ from rpk.cli.table import ROOT
 READ_ONLY = {
     "__complete", "acl explain", "acl list", "acl user list", "acl who-can", "cheat", "check", "explain", "help", "status", "version",
     "cluster brokers decommission-status", "cluster brokers list", "cluster config export", "cluster config get",
-    "cluster config list", "cluster config status", "cluster connections list", "cluster health", "cluster export", "cluster plan", "generate cluster-file-schema", "cluster info", "cluster license info", "cluster loggers list", "cluster logdirs describe",
+    "cluster config list", "cluster config status", "cluster connections list", "cluster health", "cluster export", "cluster plan", "cluster validate", "generate cluster-file-schema", "cluster info", "cluster license info", "cluster loggers list", "cluster logdirs describe",
     "cluster maintenance status", "cluster offsets", "cluster partitions balancer-status", "cluster partitions list",
     "cluster partitions move-status", "cluster storage list-mount", "cluster storage list-mountable", "cluster storage restore status", "cluster storage status-mount", "cluster quotas describe", "cluster self-test status", "cluster txn describe", "cluster txn describe-producers", "cluster txn hanging", "cluster txn list", "config init", "container list", "container logs", "container status", "generate alert-rules", "generate grafana-dashboard",
     "generate prometheus-config", "generate shell-completion",

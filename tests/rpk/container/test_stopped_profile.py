@@ -158,5 +158,5 @@ def test_only_an_explicit_address_reaches_the_other_cluster(invoke, tmp_path_fac
 
 def test_pruning_through_a_named_profile_is_refused(invoke, stopped, tmp_path):
     file = tmp_path / "cluster.yaml"
-    file.write_text("topics: []\n...\n")
+    file.write_text("prune: {topics: ['*']}\n...\n")
     assert f"error: {STOPPED}" in invoke("cluster", "apply", "-f", str(file), "--prune", *NAMED).stderr

@@ -232,3 +232,12 @@ def test_documented_settings_generate_a_systemd_unit(invoke):
     assert f'cluster agent -f "{Path.cwd()}/100%% agent.yaml"' in unit
     assert "User=rpk-agent" in unit
     assert "\nOOMPolicy=continue\n" in unit
+
+
+@pytest.mark.integration
+def test_an_agent_that_does_not_prune_ignores_the_prefixes_of_other_kinds(rpk, repository):
+    settings = Path("agent.yaml")
+    settings.write_text(settings.read_text().replace("prune: true", "prune: false"))
+    commit("topics: [exported]\nprune: {topics: ['*'], acls: ['*']}\n...\n")
+    once(rpk)
+    assert topics(rpk, "exported") == ["exported"]

@@ -94,10 +94,11 @@ def test_the_documented_file_applies_exports_and_reverts(rpk, monkeypatch):
     ],
 )  # fmt: skip
 def test_a_bad_file_changes_nothing_and_is_reported_with_its_line(rpk, text, expected_error):
+    section = "" if "prune:" in text else "prune: {}"
     rpk("topic", "create", "kept", "-p", "2", "--if-not-exists")
     assert (
         f"cluster.yaml:{expected_error}"
-        in cluster(rpk, "apply", f"topics:\n- never\n{text}\n", "--prune", status=2).stderr
+        in cluster(rpk, "apply", f"topics:\n- never\n{text}\n{section}", "--prune", status=2).stderr
     )
     assert "never" not in rpk("topic", "list").stdout
 
@@ -251,7 +252,7 @@ def test_pruning_keeps_tiered_storage_and_a_revert_turns_it_off_again(rpk):
     rpk("topic", "create", "tiered")
     text = "topics: [{name: tiered, configs: {redpanda.remote.write: true, redpanda.storage.mode: local}}]"
     cluster(rpk, "apply", text, "--revert-file", "revert.yaml")
-    assert steps(rpk, "plan", "topics: [tiered]", "--prune") == []
+    assert steps(rpk, "plan", "topics: [tiered]\nprune: {}", "--prune") == []
     rpk("cluster", "apply", "--prune", "--yes", "-f", "revert.yaml")
     assert steps(rpk, "plan", text.replace("true", "false").replace("local", "unset")) == []
 
@@ -286,7 +287,7 @@ def test_a_subject_can_have_options_without_a_level(rpk, broker):
     subject_config(broker, "options", {"normalize": True})
     assert steps(rpk, "plan", rpk("cluster", "export").stdout, "--prune") == []
     subject_config(broker, "options", {"compatibility": "FULL"})
-    assert steps(rpk, "apply", text, "--prune") == ["reset options"]
+    assert steps(rpk, "apply", f"{text}\nprune: {{}}", "--prune") == ["reset options"]
     assert subject_config(broker, "options") == {"normalize": True}
 
 
@@ -310,7 +311,7 @@ def test_a_create_only_config_is_exported_and_never_pruned(rpk):
     cluster(rpk, "apply", "topics: [{name: fixed, configs: {compaction.strategy: offset}}]")
     exported = {each["name"]: each for each in yaml.safe_load(rpk("cluster", "export").stdout)["topics"]}
     assert exported["fixed"]["configs"] == {"compaction.strategy": "offset"}
-    assert steps(rpk, "plan", "topics: [fixed]", "--prune") == []
+    assert steps(rpk, "plan", "topics: [fixed]\nprune: {}", "--prune") == []
 
 
 def test_url_credentials_are_never_shown_and_survive_export_and_import(rpk, broker):

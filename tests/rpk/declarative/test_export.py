@@ -41,7 +41,8 @@ def test_an_export_keeps_application_topics_and_lists_what_it_leaves_out(rpk, br
     result = rpk("cluster", "export")
     data = yaml.safe_load(result.stdout)
     assert [each["name"] for each in data["topics"]] == topics
-    assert [each["name"] for each in data["schemas"]] == ["inner", "outer"]
+    assert [each["name"] for each in data["schemas"]] == ["inner", "nickname", "outer"]
+    assert data["schemas"][1] == {"name": "nickname"}
     assert data["registry"] == {"compatibility": "NONE"}
     assert data["schemas"][0]["settings"] == {"mode": "READONLY", "normalize": "true"}
     assert data["groups"] == [{"name": "billing", "configs": {"consumer.session.timeout.ms": "50000"}}]
@@ -50,6 +51,49 @@ def test_an_export_keeps_application_topics_and_lists_what_it_leaves_out(rpk, br
         assert f"Left out: {expected}" in result.stderr
     Path("cluster.yaml").write_text(result.stdout)
     rpk("cluster", "plan", "-f", "cluster.yaml", "--prune", "--exit-code")
+
+    rpk("topic", "create", "made-by-hand")
+    rpk("security", "acl", "create", "--allow-principal", "billing", "--operation", "all", "--topic", "*")
+    register("added", "long")
+    assert sorted(pruned(rpk)) == ["User:billing all topic:*", "added", "made-by-hand"]
+    rpk("cluster", "apply", "-f", "cluster.yaml", "--prune", "--yes")
+    assert pruned(rpk) == []
+
+
+def pruned(rpk):
+    document = json.loads(rpk("cluster", "plan", "-f", "cluster.yaml", "--prune", "--format", "json").stdout)
+    return [step["name"] for step in document["steps"]]
+
+
+@pytest.mark.integration
+def test_pruning_with_an_export_keeps_what_it_left_out(rpk):
+    rpk("cluster", "config", "set", "cloud_storage_secret_key", "kept")
+    rpk(
+        "security",
+        "acl",
+        "create",
+        "--allow-principal",
+        "app",
+        "--operation",
+        "read",
+        "--registry-subject",
+        "s",
+    )
+    exported = json.loads(rpk("cluster", "export", "--only", "properties,acls", "--format", "json").stdout)
+    assert exported["prune"] == {"properties": ["*"], "acls": ["*"]}
+    assert exported["properties"]["cloud_storage_secret_key"] == "[secret]"
+    # As if the registry had been out of reach.
+    exported["acls"] = [each for each in exported["acls"] if "subjects" not in each]
+    Path("cluster.yaml").write_text(json.dumps(exported))
+    assert pruned(rpk) == []
+    rpk("security", "acl", "delete", "--allow-principal", "app", "--registry-subject", "s", "--no-confirm")
+
+
+@pytest.mark.parametrize("verb", ["plan", "apply"])
+def test_prune_with_nothing_to_select_is_an_error(invoke, verb):
+    Path("cluster.yaml").write_text("topics: [orders]\n...\n")
+    result = invoke("cluster", verb, "-f", "cluster.yaml", "--prune")
+    assert (result.status, "--prune selects nothing" in result.stderr) == (2, True)
 
 
 @pytest.mark.parametrize("context", ["", ":.staging:"])

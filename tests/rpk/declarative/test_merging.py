@@ -43,8 +43,8 @@ def test_prune_keeps_the_topics_of_every_file(rpk, home, flags):
     ],
 )
 def test_errors_name_the_files_and_lines_at_fault(rpk, home, first, second, expected):
-    write({"a.yaml": first, "b.yaml": f"\n{second}"})
-    error = rpk("cluster", "plan", "-f", "a.yaml", "-f", "b.yaml", "--prune", status=2).stderr
+    write({"a.yaml": first, "b.yaml": f"\n{second}", "c.yaml": "prune: {}\n...\n"})
+    error = rpk("cluster", "plan", "-f", "a.yaml", "-f", "b.yaml", "-f", "c.yaml", "--prune", status=2).stderr
     assert all(text in error for text in expected), error
 
 

@@ -21,7 +21,7 @@ def record(*names):
 
 
 def file(**subject):
-    return json.dumps({"schemas": [subject]})
+    return json.dumps({"schemas": [subject], "prune": {}})
 
 
 @pytest.mark.integration
@@ -167,5 +167,5 @@ def test_a_diff_omits_inherited_metadata_and_protobuf_formatting():
 @pytest.mark.parametrize(("policy", "warns"), [("delete", False), ("compact", True)])
 def test_a_reset_warns_only_if_the_default_deletes_more(rpk, policy, warns):
     cluster(rpk, "apply", f"topics: [{{name: {policy}, configs: {{cleanup.policy: {policy}}}}}]")
-    result = cluster(rpk, "plan", f"topics: [{policy}]", "--prune", "--exit-code", status=11)
+    result = cluster(rpk, "plan", f"topics: [{policy}]\nprune: {{}}", "--prune", "--exit-code", status=11)
     assert ("may delete records" in result.stdout + result.stderr) == warns
