@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 from rpk.out.records import steps
 from rpk.out.records.errors import InputError, LayoutError
-from rpk.out.records.json_text import NEXT_DOCUMENT
 from rpk.out.records.numbers import DECIMAL_NAMES, NumberReader
 from rpk.out.records.scanner import Token, Verb, scan
 from rpk.out.records.steps import Cursor, Setter, Step
@@ -272,6 +271,8 @@ def _record_end(tokens: tuple[Token, ...]) -> re.Pattern[bytes] | None:
     if any(isinstance(token, bytes) and end in token for token in (*others, *inner)):
         return None
     if any(map(_is_json, tokens)):
+        from rpk.out.records.json_text import NEXT_DOCUMENT  # other layouts start without json
+
         return re.compile(NEXT_DOCUMENT.encode()) if end == b"\n" else None
     return re.compile(re.escape(end)) if isinstance(last, bytes) else None
 
