@@ -21,7 +21,9 @@ from rpk.config.lists import line_separated
 from rpk.config.parameters import NAMES, VERBATIM
 from rpk.config.run import current
 from rpk.out.commands import Command, Group, find
-from rpk.out.errors import UsageError
+from rpk.out.errors import ItemsFailed, UsageError
+
+_NOTHING_CHANGED = "dry run: nothing was changed"
 
 
 def _show_help(context: typer.Context, parameter: typer.CallbackParam, value: bool) -> None:
@@ -242,10 +244,16 @@ class Leaf(TyperCommand):
         gc.freeze()
         gc.enable()
         run.out.dry_run = run.options.dry_run
-        with self._habit_hints():
-            super().invoke(ctx)
-        if run.options.dry_run or ctx.params.get("dry_run"):
-            run.out.notice("dry run: nothing was changed")
+        is_dry_run = run.options.dry_run or ctx.params.get("dry_run")
+        try:
+            with self._habit_hints():
+                super().invoke(ctx)
+        except ItemsFailed:
+            if is_dry_run and not run.out.structured:  # the other items' rows read OK
+                run.out.notice(_NOTHING_CHANGED)
+            raise
+        if is_dry_run:
+            run.out.notice(_NOTHING_CHANGED)
 
     def _given(self, ctx: typer.Context) -> dict[str, Given]:
         """Return the command's own flags and arguments that are on the command line, by parameter name."""
