@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from typer import Option
@@ -11,6 +12,7 @@ from rpk.config.shared_flags import SshConfig
 from rpk.declarative import views
 from rpk.declarative.steps import Plan
 from rpk.out.errors import DifferencesFound, UsageError
+from rpk.out.fix import shell_fix
 from rpk.out.tables import Text
 
 if TYPE_CHECKING:
@@ -92,8 +94,12 @@ def show(
     if hosts and hosts.error:
         raise hosts.error
     if steps and exit_code:
+        flags = [word for each in file for word in ("-f", each)]
+        flags += ["--prune"] * prune + ["--update-secrets"] * update_secrets
+        flags += ["--ssh-config", ssh_config] if ssh_config else []
         raise DifferencesFound(
-            f"the cluster differs from {', '.join(file)}", hint="apply it with rpk cluster apply"
+            f"the cluster differs from {', '.join(file)}",
+            hint=shell_fix("apply it with {}", f"rpk cluster apply {shlex.join(flags)}"),
         )
 
 

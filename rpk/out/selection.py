@@ -45,8 +45,13 @@ class Selection(NamedTuple):
         if self.flags:
             advice = re.sub(_CLUSTER_COMMAND, lambda _: join(("rpk", *self.flags)), advice)
         if self.local_name:
-            advice = re.sub(_CONTAINER_COMMAND, lambda found: f"{found[0]} --name {self.local_name}", advice)
+            advice = re.sub(_CONTAINER_COMMAND, self._named, advice)
         return advice
+
+    def _named(self, command: re.Match[str]) -> str:
+        # A start would make the profile current, although the user only named it.
+        keeps_profile = self.flags and command[0].endswith(" start")
+        return f"{command[0]} --name {self.local_name}{' --no-profile' if keeps_profile else ''}"
 
     def apply_to_error(self, error: RpkError) -> None:
         """Make the commands in the hint of an error select this cluster, which raised it."""

@@ -18,6 +18,7 @@ def test_a_declared_config_that_only_equals_the_default_is_set_and_reverted(rpk)
     configs = "{retention.ms: 7d, cleanup.policy: delete, redpanda.remote.read: false}"
     text = f"topics: [{{name: inherits, configs: {configs}}}, {{name: new, configs: {configs}}}]"
     planned = cluster(rpk, "plan", text, "--exit-code", status=11)
+    assert "hint: apply it with rpk cluster apply -f " in planned.stderr
     assert "604800000 (default)" in planned.stdout
     assert "warning" not in planned.stderr
     cluster(rpk, "apply", text, "--revert-file", "revert.yaml")

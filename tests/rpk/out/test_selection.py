@@ -16,7 +16,7 @@ DEMO = Selection(("--profile", "my prod"), "demo")
     ("advice", "expected"),
     [
         ("list them with rpk topic list", "list them with rpk --profile 'my prod' topic list"),
-        ("(or rpk container start), then", "(or rpk container start --name demo), then"),
+        ("(or rpk container start), then", "(or rpk container start --name demo --no-profile), then"),
         (
             "rpk container logs 1; rpk doctor",
             "rpk container logs --name demo 1; rpk --profile 'my prod' doctor",
