@@ -89,9 +89,8 @@ def _extent(client: KafkaClient, topic: Topic, key: str, new: str) -> str:
     if key == "retention.ms" and new.isdecimal():
         limit_ms = max(0, int(time.time() * 1000) - int(new))
         if (older := records_max(client, [topic], before_ms=limit_ms)[topic.name]) is not None:
-            return (
-                f"; the topic holds {held}, {f'up to {older:,}' if older else 'none'} of them beyond it now"
-            )
+            # An old record that follows a newer one, or a transaction marker, expires only with that.
+            return f"; the topic holds {held}, of which {f'up to {older:,}' if older else 'none'} expire now"
     return f"; the topic holds {held}"
 
 

@@ -295,7 +295,8 @@ class CsvReader:
         names = self._names
         if not _fits(cells, names):
             source, hint = ("--columns", _COLUMNS_HINT) if self._columns else ("the header", _HEADER_HINT)
-            raise self._row_error(f"the row has {len(cells)} cells, but {source} names {len(names)}", hint)
+            found = "1 cell" if len(cells) == 1 else f"{len(cells)} cells"
+            raise self._row_error(f"the row has {found}, but {source} names {len(names)}", hint)
         if not self._row_count:
             self._check_header(cells)
         if len(names) > 1 and cells[0].removeprefix(MARK).strip().casefold() in self._watched_names:

@@ -86,7 +86,7 @@ def test_plans_state_the_same_loss_as_the_command_line(screen, site):
     screen.click("Review")
     expect_statement(
         "records beyond the new retention.ms will be deleted permanently; "
-        "the topic holds at most 8 records, up to 4 of them beyond it now",
+        "the topic holds at most 8 records, of which up to 4 expire now",
         f"topic alter-config {topic} --set retention.ms=1h",
     )
     screen.click("Close")

@@ -54,7 +54,7 @@ def test_spreadsheet_padding_is_ignored(data):
     [
         (b"Orders,\na,b\n", "line 2 of the input: the row has 2 cells"), (b"Orders\na;b\n", "the header has none"),
         (b"a,a\n", "several columns"), (b'a,b\n1,"2\n3,4\n', "line 2 of the input: the row has a quote"),
-        (b"a,b\n1,\xe9\n", "not UTF-8"), (b"a,b\n1\n", "1 cells"), (b"a,b\na,b\n", "repeated"),
+        (b"a,b\n1,\xe9\n", "not UTF-8"), (b"a,b\n1\n", "1 cell,"), (b"a,b\na,b\n", "repeated"),
     ],
 )  # fmt: skip
 def test_ambiguous_input_is_named(data, error):
