@@ -92,10 +92,11 @@ class BrokerTls(Area):
     def remove(self) -> None:
         self._client.delete(path("security/tls"))
 
-    def set_listeners(self, modes: Mapping[str, str], reopen_after_s: int | None) -> None:
-        """Set the TLS mode of listeners; with `reopen_after_s`, they accept plaintext again unless confirmed."""
-        limit = {} if reopen_after_s is None else {"reopen_after_s": reopen_after_s}
-        self._client.put(path("security/tls/doors"), {**modes, **limit})
+    def set_listeners(self, modes: Mapping[str, str], revert_after_s: int | None) -> None:
+        """Set the TLS modes of listeners, named as in `status`. With `revert_after_s`, they revert unless confirmed."""
+        names = {"open": "disabled", "both": "optional", "closed": "required"}
+        body = {api: names[mode] for api, mode in modes.items()}
+        self._client.put(path("security/tls/mode"), {**body, "revert_after_s": revert_after_s})
 
     def set_signer(self, authority: Mapping[str, str]) -> None:
         """Give the broker the CA's certificate and key, so that it can sign certificates."""

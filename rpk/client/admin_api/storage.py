@@ -33,11 +33,11 @@ class Storage(Area):
 
     def reset_archives(self, partitions: Iterable[str]) -> None:
         """Discard the archives of these `TOPIC/PARTITION`s and upload their local data again."""
-        self._client.post(path("cloud_storage/lost"), {"partitions": list(partitions)})
+        self._client.post(path("cloud_storage/reset_archive"), {"partitions": list(partitions)})
 
     def reclaim(self, topics: Sequence[Mapping[str, str]]) -> None:
         """Resume uploading topics that another cluster took over."""
-        self._client.post(path("topics/take_back"), {"topics": topics})
+        self._client.post(path("topics/reclaim"), {"topics": topics})
 
     def start_restore(self, options: Mapping[str, Json]) -> dict[str, Json]:
         """Plan or start a whole-cluster restore."""

@@ -101,10 +101,10 @@ def _names(access: RolloutClients, node_id: int) -> list[str]:
 
 
 def set_listener_modes(
-    access: RolloutClients, node_id: int, *, reopen_after_s: int | None = None, **modes: str
+    access: RolloutClients, node_id: int, *, revert_after_s: int | None = None, **modes: str
 ) -> None:
     """Set the TLS mode of the given listeners (`kafka`, `admin`, `rpc`) of a broker."""
-    access.broker(node_id).tls.set_listeners(modes, reopen_after_s)
+    access.broker(node_id).tls.set_listeners(modes, revert_after_s)
 
 
 def _has_other_ca(access: RolloutClients, node_id: int) -> bool:
@@ -227,7 +227,7 @@ class RequireRpcTls(Step):
     def do(self, access: RolloutClients, before: PreviousState) -> None:
         pause_s = SWITCH_S if len(access.nodes) > 1 else 0
         time.sleep(pause_s)
-        access.on_all(lambda node: set_listener_modes(access, node, rpc=TLS_ONLY, reopen_after_s=REOPEN_S))
+        access.on_all(lambda node: set_listener_modes(access, node, rpc=TLS_ONLY, revert_after_s=REOPEN_S))
         time.sleep(pause_s)
         _wait_for_cluster(access)
         access.on_all(lambda node: set_listener_modes(access, node, rpc=TLS_ONLY))
@@ -279,7 +279,7 @@ class RequireTls(Step):
         return f"make TLS optional for clients on broker {self.node_id}"
 
     def do(self, access: RolloutClients, before: PreviousState) -> None:
-        set_listener_modes(access, self.node_id, kafka=TLS_ONLY, admin=TLS_ONLY, reopen_after_s=REOPEN_S)
+        set_listener_modes(access, self.node_id, kafka=TLS_ONLY, admin=TLS_ONLY, revert_after_s=REOPEN_S)
         access.verify_login(self.node_id)
         set_listener_modes(access, self.node_id, kafka=TLS_ONLY, admin=TLS_ONLY)
 

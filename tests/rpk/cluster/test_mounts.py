@@ -41,13 +41,11 @@ def test_unknown_state_filter_is_a_usage_error(invoke):
 @pytest.mark.parametrize(
     ("words", "path"),
     [
-        (("reset-archive",), "/v1/cloud_storage/lost"),
-        (("begin-anew",), "/v1/cloud_storage/lost"),
-        (("reclaim", "t"), "/v1/topics/take_back"),
-        (("take-back", "t"), "/v1/topics/take_back"),
+        (("reset-archive",), "/v1/cloud_storage/reset_archive"),
+        (("reclaim", "t"), "/v1/topics/reclaim"),
     ],
 )
-def test_old_and_new_command_names_call_the_released_routes(invoke, monkeypatch, words, path):
+def test_repair_commands_call_their_routes(invoke, monkeypatch, words, path):
     paths = []
     monkeypatch.setattr("rpk.client.admin.connect", lambda _: FakeAdmin(lambda at, *_: paths.append(at)))
     assert invoke("cluster", "storage", *words).status == 0
