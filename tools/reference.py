@@ -241,7 +241,6 @@ def admin_api() -> list[str]:
     for endpoint in sorted(endpoints(), key=lambda endpoint: (endpoint.path, endpoint.method)):
         summary = endpoint.handler.__doc__.splitlines()[0]
         notes = ["`".join(part if i % 2 else escape(part) for i, part in enumerate(summary.split("`")))]
-        notes += [f"Alias: {path(alias)}." for alias in endpoint.aliases]
         if endpoint.method == "GET" and endpoint.path in MONITORING - {READY}:
             notes.append("Open to everyone with `admin_api_anonymous_metrics`.")
         if endpoint.method == "GET" and endpoint.path in FOR_EVERY_USER:

@@ -83,7 +83,7 @@ def build_app(services: dict[type, Any], audit: RequestAudit | None = None) -> A
 
 
 def _bind(endpoint: Endpoint, services: Mapping[type, Any]) -> Iterator[Route]:
-    """Yield the routes of an endpoint: its path, its aliases and their dry runs."""
+    """Yield the route of an endpoint, and that of its dry run."""
     types = {name: kind for name, kind in get_type_hints(endpoint.handler).items() if name != "return"}
     injected = {name: services[kind] for name, kind in types.items() if kind is not Request}
     needs_ready = not SERVICES_REQUIRING_READY.isdisjoint(types.values())
@@ -97,11 +97,10 @@ def _bind(endpoint: Endpoint, services: Mapping[type, Any]) -> Iterator[Route]:
             return Response(b"")
         return result if isinstance(result, Response) else json_response(result)
 
-    for path in (endpoint.path, *endpoint.aliases):
-        yield Route(path, respond, methods=[endpoint.method])
-        if endpoint.dry_run:
-            dry_run_path = DRY_RUN_PREFIX + path.removeprefix("/v1/")
-            yield Route(dry_run_path, partial(respond, dry=True), methods=[endpoint.method])
+    yield Route(endpoint.path, respond, methods=[endpoint.method])
+    if endpoint.dry_run:
+        dry_run_path = DRY_RUN_PREFIX + endpoint.path.removeprefix("/v1/")
+        yield Route(dry_run_path, partial(respond, dry=True), methods=[endpoint.method])
 
 
 class _ErrorMiddleware:

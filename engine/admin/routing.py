@@ -4,7 +4,7 @@ An endpoint's parameters are supplied by their annotated types: the `Request`, o
 JSON, None for an empty 200, or a `Response`. The first line of its docstring goes into the API reference.
 """
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from typing import NamedTuple, TypeVar
 
 DRY_RUN_PREFIX = "/v1/dry_run/"
@@ -24,20 +24,16 @@ class Endpoint(NamedTuple):
     handler: Handler
     dry_run: bool
     """Also served under `DRY_RUN_PREFIX`. The handler changes state only through the controller, or checks `is_dry_run`."""
-    aliases: Sequence[str]
-    """Earlier paths that still work."""
 
 
 class Routes(list[Endpoint]):
     """The endpoints of one module."""
 
-    def add(
-        self, method: str, path: str, *, dry_run: bool = False, aliases: Sequence[str] = ()
-    ) -> Callable[[_Handler], _Handler]:
+    def add(self, method: str, path: str, *, dry_run: bool = False) -> Callable[[_Handler], _Handler]:
         """Return a decorator that registers an endpoint."""
 
         def register(handler: _Handler) -> _Handler:
-            self.append(Endpoint(method, path, handler, dry_run, aliases))
+            self.append(Endpoint(method, path, handler, dry_run))
             return handler
 
         return register

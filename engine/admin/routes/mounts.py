@@ -97,7 +97,7 @@ async def unmount(request: Request, storage: ObjectStorage) -> object:
     return {"id": await _mounting(storage).unmount([topic.topic for topic in body.topics])}
 
 
-@routes.add("POST", "/v1/topics/reclaim", dry_run=True, aliases=["/v1/topics/take_back"])
+@routes.add("POST", "/v1/topics/reclaim", dry_run=True)
 async def reclaim(request: Request, storage: ObjectStorage) -> object:
     """Reclaim ownership of topics' objects that another cluster has taken over."""
     body = await read_as(request, Topics)

@@ -48,7 +48,7 @@ async def list_lost_archives(storage: ObjectStorage) -> object:
     ]
 
 
-@routes.add("POST", "/v1/cloud_storage/reset_archive", dry_run=True, aliases=["/v1/cloud_storage/lost"])
+@routes.add("POST", "/v1/cloud_storage/reset_archive", dry_run=True)
 async def reset_archive(request: Request, storage: ObjectStorage) -> object:
     """Abandon the lost archives of partitions and resume their uploads."""
     await storage.reset_archives((await read_as(request, Reset)).partitions)

@@ -1,6 +1,6 @@
 """The local broker's certificate, and whether its listeners accept plaintext, TLS or both."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, Struct, UnsetType
@@ -15,7 +15,7 @@ from engine.tls.listeners import BrokerTls
 Text = Annotated[str, Meta(min_length=1)]
 Seconds = Annotated[float, Meta(gt=0, le=86_400)]
 STORED_MODES = {"disabled": "open", "optional": "both", "required": "closed"}
-"""Maps each TLS mode to its legacy name, which is the form that brokers store."""
+"""Maps each TLS mode to the name that brokers store, and report in their TLS status."""
 
 routes = Routes()
 
@@ -47,23 +47,6 @@ class Modes(Struct, forbid_unknown_fields=True):
     admin: str | UnsetType = UNSET
     rpc: str | UnsetType = UNSET
     revert_after_s: Seconds | None = None
-
-
-class LegacyModes(Struct, forbid_unknown_fields=True):
-    """The request body of `Modes` with the legacy field and mode names."""
-
-    kafka: str | UnsetType = UNSET
-    admin: str | UnsetType = UNSET
-    rpc: str | UnsetType = UNSET
-    reopen_after_s: Seconds | None = None
-
-
-def _requested_modes(body: Modes | LegacyModes, valid: Collection[str]) -> dict[str, str]:
-    modes = {api: mode for api in ("kafka", "admin", "rpc") if (mode := getattr(body, api)) is not UNSET}
-    for api, mode in modes.items():
-        if mode not in valid:
-            raise schema_error(f"{api} must be one of {', '.join(valid)}")
-    return modes
 
 
 @routes.add("GET", "/v1/security/tls")
@@ -124,14 +107,8 @@ async def get_modes(tls: BrokerTls) -> object:
 async def set_modes(request: Request, tls: BrokerTls) -> None:
     """Set TLS to `disabled`, `optional` or `required` for `kafka`, `admin` and `rpc`; `revert_after_s` makes it temporary."""
     body = await read_as(request, Modes)
-    await tls.set_modes(
-        {api: STORED_MODES[mode] for api, mode in _requested_modes(body, STORED_MODES).items()},
-        body.revert_after_s,
-    )
-
-
-@routes.add("PUT", "/v1/security/tls/doors")
-async def set_legacy_modes(request: Request, tls: BrokerTls) -> None:
-    """Set TLS modes like `/v1/security/tls/mode`, with the earlier names `open`, `both`, `closed` and `reopen_after_s`."""
-    body = await read_as(request, LegacyModes)
-    await tls.set_modes(_requested_modes(body, STORED_MODES.values()), body.reopen_after_s)
+    modes = {api: mode for api in ("kafka", "admin", "rpc") if (mode := getattr(body, api)) is not UNSET}
+    for api, mode in modes.items():
+        if mode not in STORED_MODES:
+            raise schema_error(f"{api} must be one of {', '.join(STORED_MODES)}")
+    await tls.set_modes({api: STORED_MODES[mode] for api, mode in modes.items()}, body.revert_after_s)

@@ -471,7 +471,7 @@ def test_a_read_error_in_the_managed_certificate_costs_one_start(tmp_path, broke
     with broker:
         admin = TlsAdminClient(broker, tmp_path)
         admin.call("PUT", "/certificate", admin.certify())
-        admin.call("PUT", "/doors", {"kafka": "closed"})
+        admin.call("PUT", "/mode", {"kafka": "required"})
         assert broker.stop() == 0
     with unreadable(broker.data_directory / "tls" / name):
         require_exit(broker, "Input/output error")

@@ -63,7 +63,7 @@ def test_every_api_follows_the_kafka_api_unless_a_setting_decides(properties, me
 
 
 def test_every_route_needs_a_login_and_a_permission(closed):
-    routes = {(each.method, path) for each in endpoints() for path in (each.path, *each.aliases)}
+    routes = {(each.method, each.path) for each in endpoints()}
     for method, path in sorted(routes - {("GET", READY), ("POST", JOIN)}):
         assert closed.call(method, path)[0] == 401, path
         if path not in FOR_EVERY_USER or method != "GET":

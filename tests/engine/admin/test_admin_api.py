@@ -659,7 +659,7 @@ def test_client_listing_reports_kafka_and_admin_clients(api, monkeypatch):
 
 
 def test_every_endpoint_is_listed_once_with_a_summary():
-    routes = [(each.method, path) for each in endpoints() for path in (each.path, *each.aliases)]
+    routes = [(each.method, each.path) for each in endpoints()]
     assert len(routes) == len(set(routes)) > 100
     assert all(each.handler.__doc__.splitlines()[0].endswith(".") for each in endpoints())
 
@@ -697,11 +697,11 @@ def test_head_does_not_end_maintenance(api):
     assert api.actions.calls == [("maintenance", 1, True)]
 
 
-def test_tls_mode_route_and_its_legacy_alias_share_state(api):
-    mode, legacy_path = "/v1/security/tls/mode", "/v1/security/tls/doors"
+def test_tls_modes_are_validated_and_stored(api):
+    mode = "/v1/security/tls/mode"
     assert api.call("PUT", mode, {"kafka": "required", "rpc": "optional", "revert_after_s": 5}) == (200, "")
     assert (api.tls.modes, api.tls.after_s) == ({"kafka": "closed", "admin": "open", "rpc": "both"}, 5)
-    assert api.call("PUT", legacy_path, {"kafka": "both", "rpc": "closed", "reopen_after_s": None}) == (
+    assert api.call("PUT", mode, {"kafka": "optional", "rpc": "required", "revert_after_s": None}) == (
         200,
         "",
     )
@@ -710,20 +710,19 @@ def test_tls_mode_route_and_its_legacy_alias_share_state(api):
     for body in ({"kafka": "closed"}, {"kafka": None}, {"ftp": "required"}, {"\ud800": 1}, {"rpc": "\ud800"}):
         assert api.call("PUT", mode, body)[0] == 400
     for seconds in (0, True, "5", 86_401, float("nan")):
-        assert api.call("PUT", legacy_path, {"reopen_after_s": seconds})[0] == 400
+        assert api.call("PUT", mode, {"revert_after_s": seconds})[0] == 400
     assert api.call("GET", mode) == (200, modes)
 
 
 @pytest.mark.parametrize(
-    ("paths", "body"),
+    ("path", "body"),
     [
-        (("cloud_storage/reset_archive", "cloud_storage/lost"), {"partitions": ["a"]}),
-        (("topics/reclaim", "topics/take_back"), {"topics": [{"topic": "a"}]}),
+        ("cloud_storage/reset_archive", {"partitions": ["a"]}),
+        ("topics/reclaim", {"topics": [{"topic": "a"}]}),
     ],
 )
-def test_renamed_routes_keep_their_earlier_paths(api, paths, body):
+def test_archive_repairs_have_dry_runs(api, path, body):
     api.storage.mounting = SimpleNamespace(reclaim_topics=api.storage.record)
-    for path in paths:
-        assert api.call("POST", f"/v1/{path}", body) == (200, {})
-        assert api.call("POST", f"/v1/dry_run/{path}", body) == (200, {})
-    assert api.storage.calls == [(["a"], False), (["a"], True)] * 2
+    assert api.call("POST", f"/v1/{path}", body) == (200, {})
+    assert api.call("POST", f"/v1/dry_run/{path}", body) == (200, {})
+    assert api.storage.calls == [(["a"], False), (["a"], True)]

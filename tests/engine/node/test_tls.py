@@ -43,7 +43,7 @@ def test_switch_from_plaintext_to_tls_only_and_back(secured, tmp_path):
         "reopens_at": None,
         "signs": False,
     }
-    assert "has no certificate" in secured.refused("PUT", "/doors", {"kafka": "both"})
+    assert "has no certificate" in secured.refused("PUT", "/mode", {"kafka": "optional"})
     call("PUT", "/certificate", secured.certify())
     state = call("GET")
     certificate = state["certificate"]
@@ -63,7 +63,7 @@ def test_switch_from_plaintext_to_tls_only_and_back(secured, tmp_path):
         "authorities-1.pem": 0o644,
     }
 
-    call("PUT", "/doors", {"kafka": "both", "admin": "both"})
+    call("PUT", "/mode", {"kafka": "optional", "admin": "optional"})
     assert secured.topics(tls=True).topics == secured.topics(tls=False).topics == {}
     assert call("GET", tls=True) == call("GET", tls=False)
 
@@ -71,7 +71,7 @@ def test_switch_from_plaintext_to_tls_only_and_back(secured, tmp_path):
     plain.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))  # ApiVersions
     assert plain.recv(65_536)
     secured.tls = True
-    call("PUT", "/doors", {"kafka": "closed", "admin": "closed"})
+    call("PUT", "/mode", {"kafka": "required", "admin": "required"})
     assert secured.topics(tls=True).topics == {}
     with pytest.raises(KafkaException):
         secured.topics(tls=False)
@@ -95,13 +95,13 @@ def test_switch_from_plaintext_to_tls_only_and_back(secured, tmp_path):
 def test_unconfirmed_change_is_rolled_back(secured):
     call = secured.call
     call("PUT", "/certificate", secured.certify())
-    call("PUT", "/doors", {"kafka": "closed", "reopen_after_s": 60})
+    call("PUT", "/mode", {"kafka": "required", "revert_after_s": 60})
     reopens_at = call("GET")["reopens_at"]
-    call("PUT", "/doors", {"kafka": "closed"})
+    call("PUT", "/mode", {"kafka": "required"})
     assert reopens_at > 0
     assert call("GET")["reopens_at"] is None
-    call("PUT", "/doors", {"kafka": "both", "reopen_after_s": 60})
-    call("PUT", "/doors", {"kafka": "open", "reopen_after_s": 1})
+    call("PUT", "/mode", {"kafka": "optional", "revert_after_s": 60})
+    call("PUT", "/mode", {"kafka": "disabled", "revert_after_s": 1})
     wait_until(lambda: call("GET")["doors"]["kafka"] == "closed")  # the last confirmed state
     assert call("GET")["reopens_at"] is None
 
@@ -125,7 +125,7 @@ def test_unusable_certificates_are_rejected_without_changes(secured):
     call("POST", "/request")
     assert "does not match the key" in secured.refused("PUT", "/certificate", good)
     assert call("GET") == kept
-    assert "kafka must be one of" in secured.refused("PUT", "/doors", {"kafka": "ajar"})
+    assert "kafka must be one of" in secured.refused("PUT", "/mode", {"kafka": "ajar"})
     call("PUT", "/certificate", secured.certify())
     assert call("GET")["certificate"]["sha256"] != kept["certificate"]["sha256"]
 
@@ -223,7 +223,7 @@ def test_broker_with_the_ca_key_renews_its_certificate(secured, tmp_path):
     call(
         "PUT", "/certificate", secured.certify(valid_for=10 * DAY)
     )  # three quarters of its validity have passed
-    call("PUT", "/doors", {"admin": "both"})
+    call("PUT", "/mode", {"admin": "optional"})
     before = call("GET")["certificate"]
     signer = {"certificate": authority.certificate, "key": authority.key_text}
     assert "over TLS only" in secured.refused("PUT", "/signer", signer)
@@ -256,7 +256,7 @@ def test_broker_with_the_ca_key_renews_its_certificate(secured, tmp_path):
     assert call("GET")["certificate"]["not_after"] > time.time() + 360 * 86_400
 
     # So does a broker whose address changed, because clients would reject the old certificate there.
-    call("PUT", "/doors", {"kafka": "both"})
+    call("PUT", "/mode", {"kafka": "optional"})
     broker.stop()
     broker.settings["advertised_kafka_api"] = {"address": "b7.example", "port": 9092}
     broker.start()

@@ -26,7 +26,7 @@ def test_registry_ports_require_tls_when_the_kafka_api_does(tmp_path):
         secured = TlsAdminClient(broker, tmp_path)
         assert ask(broker.registry_url, "GET", "/subjects") == (200, [])
         secured.call("PUT", "/certificate", secured.certify())
-        secured.call("PUT", "/doors", {"kafka": "closed"})
+        secured.call("PUT", "/mode", {"kafka": "required"})
         with pytest.raises(urllib.error.HTTPError) as rejection:
             urllib.request.urlopen(f"{broker.registry_url}/subjects", timeout=30)
         assert b"requires TLS" in rejection.value.read()

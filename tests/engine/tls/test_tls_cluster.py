@@ -63,7 +63,7 @@ def certify(cluster, authority, at, **options):
 
 
 def set_rpc(cluster, at, mode):
-    cluster.admin("/v1/security/tls/doors", at=at, method="PUT", body={"rpc": mode})
+    cluster.admin("/v1/security/tls/mode", at=at, method="PUT", body={"rpc": mode})
 
 
 def logs(cluster):
@@ -101,7 +101,7 @@ def test_from_plain_to_mutual_tls_under_load(cluster):
     for at in range(3):
         certify(cluster, authority, at)
     before = logs(cluster)
-    for mode in ("both", "closed"):
+    for mode in ("optional", "required"):
         for at in range(3):
             set_rpc(cluster, at, mode)
             time.sleep(1.5)  # longer than the grace period for plaintext connections
@@ -113,7 +113,7 @@ def test_from_plain_to_mutual_tls_under_load(cluster):
     cluster.wait_healthy(brokers=3)
 
     restart(cluster, 0)
-    set_rpc(cluster, 1, "both")
+    set_rpc(cluster, 1, "optional")
     restart(cluster, 1)
     assert cluster.admin("/v1/security/tls", at=1)["doors"] == {
         "kafka": "open",
@@ -131,7 +131,7 @@ def test_expired_certificates_are_reported_but_disconnect_no_broker(cluster):
     for at in range(3):
         certify(cluster, authority, at, **({"valid_for": 8 * SECOND} if at else {}))
     for at in range(3):
-        set_rpc(cluster, at, "closed")
+        set_rpc(cluster, at, "required")
     expires_at = cluster.admin("/v1/security/tls", at=2)["certificate"]["not_after"]
     wait_until(lambda: time.time() > expires_at)
     for at in range(3):
@@ -151,7 +151,7 @@ def test_broker_with_an_untrusted_certificate_is_reported(cluster):
     for at in range(3):
         certify(cluster, authority if at < 2 else Authority("another CA"), at)
     for at in range(3):
-        set_rpc(cluster, at, "both")
+        set_rpc(cluster, at, "optional")
 
     def problems(at):
         return cluster.admin("/v1/cluster/health_overview", at=at)["certificate_problems"]
@@ -162,11 +162,11 @@ def test_broker_with_an_untrusted_certificate_is_reported(cluster):
     cluster.wait_healthy(brokers=3)  # plaintext connections still work
 
     for at in (0, 1):
-        set_rpc(cluster, at, "closed")
+        set_rpc(cluster, at, "required")
     refused = f"node 2: no connection to the queried broker: {fault.removeprefix('node 2: rpc: ')}"
     wait_until(lambda: cluster.admin("/v1/cluster/health_overview")["refused_nodes"] == [refused])
     certify(cluster, authority, 2)  # the broker's Admin API is still reachable
-    set_rpc(cluster, 2, "closed")
+    set_rpc(cluster, 2, "required")
     cluster.wait_healthy(brokers=3, seconds=60)
 
 

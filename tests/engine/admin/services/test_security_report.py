@@ -65,10 +65,10 @@ def test_alerts_clear_as_authentication_and_tls_are_enabled(broker, tmp_path):
     certificate = authority.sign(admin.ask("POST", "security/tls/request")["request"])
     certified = {"certificate": certificate, "authorities": authority.certificate}
     admin.ask("PUT", "security/tls/certificate", certified)
-    admin.ask("PUT", "security/tls/doors", {"kafka": "both", "admin": "both"})
+    admin.ask("PUT", "security/tls/mode", {"kafka": "optional", "admin": "optional"})
     (kafka,) = admin.ask("GET", "security/report")["interfaces"]["kafka"]
     assert (kafka["tls_enabled"], kafka["plain_accepted"]) == (True, True)
     assert ("kafka", "NO_TLS") in admin.alerts()
     admin.tls = True
-    admin.ask("PUT", "security/tls/doors", {"kafka": "closed", "admin": "closed"})
+    admin.ask("PUT", "security/tls/mode", {"kafka": "required", "admin": "required"})
     assert admin.alerts() == {("rpc", "NO_TLS")}
