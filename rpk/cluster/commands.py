@@ -119,9 +119,6 @@ GROUP = Group(
                     "rpk.cluster.storage.reset_archive",
                     "Upload partitions again after their objects were lost.",
                 ),
-                Command(
-                    "begin-anew", "rpk.cluster.storage.reset_archive", "Alias of reset-archive.", hidden=True
-                ),
                 Group(
                     "restore",
                     "Restore a cluster from object storage.",
@@ -144,7 +141,6 @@ GROUP = Group(
                     "rpk.cluster.storage.reclaim",
                     "Resume uploading a topic that another cluster took over.",
                 ),
-                Command("take-back", "rpk.cluster.storage.reclaim", "Alias of reclaim.", hidden=True),
                 Command(
                     "list-mountable", "rpk.cluster.storage.list_mountable", "List topics that can be mounted."
                 ),

@@ -209,7 +209,7 @@ def test_previous_owner_stops_uploading_until_the_topic_is_returned(broker, admi
         "o"
     ].result(60)
     assert list_offset(other_admin, "o", OffsetSpec.latest()) == 1500
-    run_rpk(broker, "cluster", "storage", "take-back", "o")
+    run_rpk(broker, "cluster", "storage", "reclaim", "o")
     produce(broker, "o", range(1500, 1600))
     wait_until(lambda: bucket.end("o") == 1600, "uploads resume after the reclaim")
 

@@ -83,7 +83,13 @@ def test_records_are_in_the_bucket_before_they_leave_the_disk(tmp_path):
         }
 
         # The objects are lost, and an operator resets the archive.
-        command = [Path(sys.executable).with_name("rpk"), "cluster", "storage", "begin-anew", "--no-confirm"]
+        command = [
+            Path(sys.executable).with_name("rpk"),
+            "cluster",
+            "storage",
+            "reset-archive",
+            "--no-confirm",
+        ]
         command += [
             "-X",
             f"admin.hosts={broker.admin_url.removeprefix('http://')}",
