@@ -11,7 +11,7 @@ import logging
 import time
 
 from engine.base.line_writer import STDERR, LineWriter
-from engine.base.logger_names import covered_loggers
+from engine.base.logger_names import logger_named
 from engine.base.repeated_warnings import RepeatedWarnings
 
 BURST = 20
@@ -150,8 +150,5 @@ def set_up_logs(level: str, logger_levels: dict[str, str]) -> None:
     root.handlers[:] = [RepeatedWarnings(), handler]  # first, because the rate limit rewrites messages
     root.setLevel(logging.WARNING)
     logging.getLogger("engine").setLevel(LEVELS[level])
-    for name in sorted(
-        logger_levels, key=lambda name: name.removeprefix("engine.")
-    ):  # a child overrides its parent
-        for logger in covered_loggers(name):
-            logger.setLevel(LEVELS[logger_levels[name]])
+    for name, logger_level in logger_levels.items():
+        logger_named(name).setLevel(LEVELS[logger_level])

@@ -1,8 +1,7 @@
-"""Log levels: logger names from earlier releases still apply to code that has moved."""
+"""Log levels, set at run time and on the command line."""
 
 import asyncio
 import logging
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -10,7 +9,7 @@ import pytest
 import engine
 from engine.admin.services.log_levels import LogLevels
 from engine.base.errors import ChangeRefused
-from engine.base.logger_names import LOGGERS, RENAMED
+from engine.base.logger_names import LOGGERS
 from engine.base.logs import set_up_logs
 
 
@@ -32,34 +31,24 @@ def level(name):
     return logging.getLogger(f"engine.{name}").getEffectiveLevel()
 
 
-def test_renamed_loggers_point_to_modules_that_exist():
-    assert [new for names in RENAMED.values() for new in names if find_spec(f"engine.{new}") is None] == []
-
-
 def test_every_package_that_logs_can_be_named():
     root = Path(engine.__file__).parent
     modules = [path for path in root.rglob("*.py") if "getLogger(__name__)" in path.read_text()]
     assert {path.relative_to(root).parts[0] for path in modules} <= set(LOGGERS)
 
 
-@pytest.mark.parametrize("name", ["main", "node", "engine.node.tls", "node.tls.joins"])
-async def test_legacy_logger_name_applies_to_moved_code_until_expiry(name):
-    levels, before = LogLevels(None), level("tls.joins")
+@pytest.mark.parametrize("name", ["main", "node", "engine.node", "node.host"])
+async def test_a_level_applies_below_its_logger_until_expiry(name):
+    levels, before = LogLevels(None), level("node.host")
     assert levels.set(name, "trace", 0.01, force=False).level == "trace"
-    assert (level("tls.joins"), level("raft")) == (5, before)
+    assert (level("node.host"), level("raft")) == (5, before)
     await asyncio.sleep(0.02)  # timers fire in order, so the level has expired by then
-    assert level("tls.joins") == before
+    assert level("node.host") == before
     with pytest.raises(ChangeRefused, match="unknown logger"):
-        levels.get("node.tl")
+        levels.get("node.hos")
 
 
 def test_on_the_command_line_the_more_specific_name_wins():
-    set_up_logs("info", {"node.tls": "error", "node": "debug", "partition": "warn"})
-    names = ("tls.joins", "tiered.health", "admin.services.faults", "tiered.read.remote_reads", "admin.app")
-    assert [level(name) for name in names] == [
-        logging.ERROR,
-        logging.DEBUG,
-        logging.DEBUG,
-        logging.WARNING,
-        logging.INFO,
-    ]
+    set_up_logs("info", {"node.host": "error", "engine.node": "debug"})
+    names = ("node.host", "node.cluster", "admin.app")
+    assert [level(name) for name in names] == [logging.ERROR, logging.DEBUG, logging.INFO]
