@@ -60,5 +60,5 @@ def command() -> None:
             return ItemResult(str(node), error, ends=ends)
 
         results = access.on_all(renew)
-    columns = (Column("BROKER", "name"), Column("STATUS", "status"), Column("CERTIFICATE-ENDS", "ends"))
+    columns = (Column("BROKER", "name"), Column("STATUS", "status"), Column("CERTIFICATE-EXPIRES", "ends"))
     run.out.results("broker", results, columns)

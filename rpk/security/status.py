@@ -6,7 +6,6 @@ from rpk.client import admin
 from rpk.client.connected import Row
 from rpk.client.members import name_broker
 from rpk.config.run import current
-from rpk.out.colour import is_terminal
 from rpk.out.errors import OperationFailed
 from rpk.out.tables import Column, Pairs, Table, Text
 from rpk.security.certificate_ends import days_left, expiry_date
@@ -70,7 +69,7 @@ def command() -> None:
     run.out.document(
         {**state, "brokers": brokers, "clients": clients},
         _summary(state),
-        _brokers(brokers, for_terminal=is_terminal(run.out.stdout) and not run.out.structured),
+        _brokers(brokers),
         _insecure_clients(select(clients, is_insecure)),
     )
     for broker in brokers:
@@ -106,10 +105,9 @@ def _summary(state: Row) -> Pairs:
     )
 
 
-def _brokers(brokers: list[Row], *, for_terminal: bool) -> Table:
+def _brokers(brokers: list[Row]) -> Table:
     rows = [{**broker, "ends": expiry_date(broker["certificate"])} for broker in brokers]
-    # Scripts parse the released header.
-    columns = [*_BROKER, Column("CERTIFICATE-EXPIRES" if for_terminal else "CERTIFICATE-ENDS", "ends")]
+    columns = [*_BROKER, Column("CERTIFICATE-EXPIRES", "ends")]
     if any(broker["error"] for broker in brokers):
         columns.append(_ERROR)
     return Table(columns, rows, title="BROKERS")
