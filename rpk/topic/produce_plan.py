@@ -127,7 +127,6 @@ def _reader(run: Run, flags: ProduceFlags, topics: TopicCheck) -> Reader:
             key_column=flags.key_column,
             columns=columns,
             requires_names=bool(flags.schema_id),
-            notify=run.out.notice,
         )
     table_flags = {"--key-column": flags.key_column, "--separator": flags.separator, "--columns": columns}
     for flag, value in table_flags.items():

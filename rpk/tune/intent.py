@@ -147,8 +147,7 @@ class Tuning:
         sets = {each: text for each, text in self.device_cpu_sets if text in held} | sets
         used = set(sets.values())
         differing = {each: text for each, text in sets.items() if text != self.cpu_set}
-        # Condition, the host's set, the devices' own sets. Later devices inherit the host's set, and it is the only
-        # one that earlier releases read.
+        # Condition, the host's set, the devices' own sets. Later devices inherit the host's set.
         cases: tuple[tuple[bool, str, dict[Device, str]], ...] = (
             (scope is None or used == {cpu_set}, cpu_set.removesuffix(ALL), {}),
             (used <= {"", ALL}, "", {}),

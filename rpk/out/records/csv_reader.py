@@ -7,7 +7,7 @@ import io
 import json
 import re
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from rpk.out.byte_order_mark import MARK, TextDecoder
 from rpk.out.errors import UsageError
@@ -49,14 +49,13 @@ class CsvReader:
         key_column: str | None = None,
         columns: list[str] | None = None,
         requires_names: bool = False,
-        notify: Callable[[str], None] = lambda _: None,
     ) -> None:
         """format: csv or tsv. columns: the names, for input without a header. requires_names: a schema follows, so
         no field can be called "". Raises UsageError.
         """
         if columns is not None:
             _check_columns(columns, key_column)
-        self._columns, self._requires_names, self._notify = columns, requires_names, notify
+        self._columns, self._requires_names = columns, requires_names
         separator = "\t" if separator in ("tab", r"\t") else separator
         if separator is not None and (len(separator) != 1 or separator in '"\r\n'):
             raise UsageError(
@@ -323,10 +322,6 @@ class CsvReader:
             unnamed = next(at for at, cell in enumerate(cells) if cell)
             for leading, wanted in ((cells[:unnamed], columns), (columns[:unnamed], columns[unnamed:])):
                 if names := in_order_of(cells[unnamed:], wanted):
-                    if names != wanted:
-                        self._notify(
-                            "following the order of the header; to use that of --columns, remove the header"
-                        )
                     return [*leading, *names]
         if resembles(columns, cells):
             raise self._error(

@@ -303,9 +303,7 @@ def test_single_named_column_is_not_split(cell):
 
 @pytest.mark.parametrize("header", [b"total,id", b"Total, ID", b'\xef\xbb\xbf"TOTAL",id,'])
 def test_a_header_with_the_names_of_the_columns_decides_their_order(header):
-    notices = []
-    result = read(header + b"\n9.50,1\n", columns=["id", "total"], notify=notices.append)
-    assert (result, len(notices)) == (([{"id": "1", "total": "9.50"}], None), 1)
+    assert read(header + b"\n9.50,1\n", columns=["id", "total"]) == ([{"id": "1", "total": "9.50"}], None)
 
 
 def test_a_reordered_header_may_follow_an_index_or_differ_only_in_case():
