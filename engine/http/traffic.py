@@ -95,10 +95,6 @@ class _Request:
 
 
 def _route_name(scope: "Scope") -> str:
-    """Return the method and path pattern. Older versions of Starlette record only the endpoint, not the route."""
-    endpoint, method = scope.get("endpoint"), scope["method"]
-    routes = [scope["route"]] if "route" in scope else getattr(scope.get("router"), "routes", ())
-    for route in routes:
-        if route.endpoint is endpoint and method in route.methods and route.path_regex.match(scope["path"]):
-            return f"{method} {route.path_format}"
-    return "other"
+    """Return the method and path pattern."""
+    route, method = scope.get("route"), scope["method"]
+    return f"{method} {route.path_format}" if route and method in route.methods else "other"

@@ -7,7 +7,6 @@ corrupt length for a partial batch, and silently retries that and KAFKA_STORAGE_
 from __future__ import annotations
 
 import operator
-import re
 from contextlib import suppress
 from itertools import compress, count
 from typing import TYPE_CHECKING, Any, cast
@@ -44,12 +43,6 @@ if TYPE_CHECKING:
 BATCH = 2000
 REQUEST_S = 3.0
 _BOOTSTRAP_S = 1.0
-_VERSION = cast(str, confluent_kafka.__version__)  # the package's type stub declares a tuple
-_HAS_SAFE_BATCHES = tuple(map(int, re.findall(r"\d+", _VERSION))) >= (2, 13, 2)
-"""Before 2.13.2, librdkafka's batch read counts an end-of-partition event as a record (its issue 4844).
-
-It then skips a record wherever it resumes at its position, as it does itself in a cooperative rebalance.
-"""
 
 
 def _key(message: Record) -> TopicPartition:
@@ -190,14 +183,7 @@ class RecordConsumer(Source):
 
     def _dequeue(self, limit: int) -> list[Record]:
         """Return up to `limit` queued messages, without waiting."""
-        if _HAS_SAFE_BATCHES and limit:
-            return cast("list[Record]", self._consumer.consume(limit, 0))
-        messages: list[Record] = []
-        while len(messages) < limit and not self._rebalanced:
-            if (message := self._consumer.poll(0)) is None:
-                break
-            messages.append(message)
-        return messages
+        return cast("list[Record]", self._consumer.consume(limit, 0)) if limit else []
 
     def _split(self, messages: list[Record]) -> tuple[list[Record], list[Record]]:
         """Separate records from errors, and drop the records of partitions that are no longer read."""

@@ -1,8 +1,4 @@
-"""Reaching the end of a partition does not move a consumer past the next record.
-
-librdkafka before 2.13.2 counts the end-of-partition event as a record. The `dependencies` soak part runs these
-tests with the oldest supported version.
-"""
+"""Reaching the end of a partition does not move a consumer past the next record."""
 
 from contextlib import ExitStack, closing
 
