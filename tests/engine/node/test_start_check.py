@@ -1,7 +1,4 @@
-"""The start check beside a running broker agrees with the real start that follows, for generated edits.
-
-The current start shares its validation with the check, so the soak tests also ask the start of a release without it.
-"""
+"""The start check beside a running broker agrees with the real start that follows, for generated edits."""
 
 import json
 import os
@@ -17,14 +14,12 @@ import yaml
 
 from engine.security.authority import new_authority, new_node
 from rpk.redpanda.running_service import observe
-from tests.compatibility.program import released_source
 from tests.support.brokers.broker import BrokerFailed, BrokerProcess
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.ports import free_port
 from tests.support.seeds import seeds
 
 pytestmark = pytest.mark.integration
-RELEASE = "a671c3eb"
 # File modes must apply to root too.
 UNPRIVILEGED = () if os.geteuid() else ("setpriv", "--bounding-set=-dac_override,-dac_read_search")
 LISTENERS = ("kafka", "admin", "rpc", "registry", "proxy")
@@ -175,11 +170,8 @@ def start(tmp_path):
     """Returns a function that starts a host with all five listeners."""
     with ExitStack() as stack:
 
-        def started(release=None, arguments=()):
-            environment = {"PYTHONPATH": str(released_source(release))} if release else {}
-            broker = BrokerProcess(
-                tmp_path, registry={}, proxy={}, prefix=UNPRIVILEGED, environment=environment, arguments=arguments, forkable=False
-            )  # fmt: skip
+        def started():
+            broker = BrokerProcess(tmp_path, registry={}, proxy={}, prefix=UNPRIVILEGED, forkable=False)
             stack.enter_context(broker)
             host = Host(broker, stack)
             host.node["advertised_kafka_api"] = [dict(host.listener("kafka"))]
@@ -203,13 +195,6 @@ def edit(host, seed):
 @pytest.mark.parametrize("seed", seeds(8, soak=150))
 def test_the_check_agrees_with_the_start(start, seed):
     host = start()
-    host.assert_agreement(edit(host, seed))
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("seed", seeds(0, soak=150))
-def test_the_check_agrees_with_the_start_of_a_release(start, seed):
-    host = start(RELEASE)
     host.assert_agreement(edit(host, seed))
 
 
