@@ -3,8 +3,8 @@
 from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from enum import StrEnum
+from statistics import median_high
 
-from engine.base.median import median_high
 from engine.model.ids import NodeId
 from engine.storage.disk_probe import SLOW_MS
 from engine.storage.sync_monitor import SyncTimes

@@ -7,9 +7,9 @@ syncs nothing under write caching. Waits are counted in ticks, so a pause of the
 import asyncio
 from collections import deque
 from concurrent.futures import ThreadPoolExecutor
+from statistics import median_high
 from typing import NamedTuple
 
-from engine.base.median import median_high
 from engine.storage.disk_probe import DiskProbe
 from engine.storage.storage import Storage
 
