@@ -1,13 +1,16 @@
 """Conversion of any 64-bit millisecond timestamp to a UTC date and time.
 
-Record timestamps can be arbitrary, but `datetime` supports only the years 1 to 9999, so the date is computed
-here with Howard Hinnant's civil-from-days algorithm.
+Record timestamps can be arbitrary, but `datetime` supports only the years 1 to 9999. The calendar repeats every
+400 years, weekdays included, so dates are computed within one such cycle.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import date, timedelta
 
+_EPOCH = date(1970, 1, 1)
+_CYCLE_YEARS, _CYCLE_DAYS = 400, 146_097
 WEEKDAYS = ("Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday")
 MONTHS = (
     "January",
@@ -42,49 +45,38 @@ class CivilTime:
 
     def iso_week(self) -> tuple[int, int]:
         """Return the ISO 8601 year and week number."""
-        weekday = self.weekday or 7
-        week = (self.year_day - weekday + 10) // 7
-        if week < 1:
-            return self.year - 1, _iso_weeks(self.year - 1)
-        if week > _iso_weeks(self.year):
-            return self.year + 1, 1
-        return self.year, week
+        cycles, day = _within_cycle(self.year, self.month, self.day)
+        year, week, _ = day.isocalendar()
+        return year + cycles * _CYCLE_YEARS, week
+
+
+def _within_cycle(year: int, month: int, day: int) -> tuple[int, date]:
+    """Return the number of whole cycles since 1970, and the date without them."""
+    cycles, years = divmod(year - _EPOCH.year, _CYCLE_YEARS)
+    return cycles, date(_EPOCH.year + years, month, day)
 
 
 def days_from_civil(year: int, month: int, day: int) -> int:
     """Return the days since 1970-01-01 in the proleptic Gregorian calendar."""
-    year -= month <= 2
-    era, year_of_era = divmod(year, 400)
-    day_of_year = (153 * (month + (-3 if month > 2 else 9)) + 2) // 5 + day - 1
-    return era * 146097 + year_of_era * 365 + year_of_era // 4 - year_of_era // 100 + day_of_year - 719468
+    cycles, within = _within_cycle(year, month, day)
+    return cycles * _CYCLE_DAYS + (within - _EPOCH).days
 
 
 def civil(epoch_ms: int) -> CivilTime:
     """Return the calendar fields of milliseconds since the epoch, negative ones too."""
     seconds, millisecond = divmod(epoch_ms, 1000)
     days, of_day = divmod(seconds, 86400)
-    era, day_of_era = divmod(days + 719468, 146097)
-    year_of_era = (day_of_era - day_of_era // 1460 + day_of_era // 36524 - day_of_era // 146096) // 365
-    day_of_year = day_of_era - (365 * year_of_era + year_of_era // 4 - year_of_era // 100)
-    month_index = (5 * day_of_year + 2) // 153
-    month = month_index + (3 if month_index < 10 else -9)
-    year = era * 400 + year_of_era + (month <= 2)
+    cycles, days = divmod(days, _CYCLE_DAYS)
+    day = _EPOCH + timedelta(days)
     return CivilTime(
         epoch_ms=epoch_ms,
-        year=year,
-        month=month,
-        day=day_of_year - (153 * month_index + 2) // 5 + 1,
+        year=day.year + cycles * _CYCLE_YEARS,
+        month=day.month,
+        day=day.day,
         hour=of_day // 3600,
         minute=of_day // 60 % 60,
         second=of_day % 60,
         millisecond=millisecond,
-        weekday=(days + 4) % 7,
-        year_day=days - days_from_civil(year, 1, 1) + 1,
+        weekday=day.isoweekday() % 7,
+        year_day=(day - date(day.year, 1, 1)).days + 1,
     )
-
-
-def _iso_weeks(year: int) -> int:
-    def first_of_next_week(of: int) -> int:
-        return (of + of // 4 - of // 100 + of // 400) % 7
-
-    return 53 if first_of_next_week(year) == 4 or first_of_next_week(year - 1) == 3 else 52
