@@ -1,5 +1,5 @@
 # The broker of this project in a container: docker build --tag localhost/rpk:latest --file Containerfile .
-FROM docker.io/library/python:3.13-slim AS build
+FROM docker.io/library/python:3.14-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends gcc git libc6-dev && rm -rf /var/lib/apt/lists/*
 # With .git, from which the build takes the version.
 COPY . /source
@@ -9,7 +9,7 @@ ARG EXTRAS=tiered
 ENV PIP_CONSTRAINT=/source/requirements.lock PIP_BUILD_CONSTRAINT=/source/requirements.lock
 RUN python -m venv /opt/rpk && /opt/rpk/bin/pip install --no-cache-dir "/source[tiered,kubernetes,$EXTRAS]" && touch /opt/rpk/.image
 
-FROM docker.io/library/python:3.13-slim
+FROM docker.io/library/python:3.14-slim
 # Health checks call curl, and the Helm chart's user sidecar calls inotifywait.
 RUN apt-get update && apt-get install -y --no-install-recommends curl inotify-tools && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/rpk /opt/rpk

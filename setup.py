@@ -173,6 +173,8 @@ class BuildExtensions(build_ext):
         from Cython.Build import cythonize
 
         gc.set_threshold(200_000)  # Cython's syntax trees are large and long-lived
+        if sys.platform == "linux":  # workers that are not forked would run this script again
+            multiprocessing.set_start_method("fork", force=True)
         # Cython would reuse C files by their modification times. Its cache compares contents.
         shutil.rmtree(C_FILES, ignore_errors=True)
         translated = cythonize(
@@ -181,8 +183,7 @@ class BuildExtensions(build_ext):
             cache=f"{C_FILES}-cache",
             language_level=3,
             shared_utility_qualified_name=SHARED_MODULE,
-            # Workers that are not forked would run this script again.
-            nthreads=os.cpu_count() if multiprocessing.get_start_method() == "fork" else 0,
+            nthreads=os.cpu_count() if sys.platform == "linux" else 0,
             # Keep Python semantics. Bounds stay checked, because input is untrusted and codecs detect a
             # truncated frame by IndexError. Division floors. Annotations are ignored; C types are
             # declared in the .pxd files. Instances of extension types are never pickled or copied.

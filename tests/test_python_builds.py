@@ -4,12 +4,14 @@ For a constant of Linux, write `getattr(module, "NAME", value)`. Any other repla
 `tests/package` repeats the check with more builds and with the executable.
 """
 
+import ast
 import sys
+import tomllib
 
 import pytest
 
-from tests.support.external.conda_python import BUILDS, NEWEST, conda_python
-from tests.support.standard_names import FALLBACKS, Use, source_uses, unhandled, uses_in
+from tests.support.external.conda_python import BUILDS, conda_python
+from tests.support.standard_names import FALLBACKS, ROOT, Use, source_uses, unhandled, uses_in
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="on Linux only")
 
@@ -38,7 +40,7 @@ def test_names_are_found_in_imports_attributes_and_probes():
 
 @pytest.mark.integration
 @pytest.mark.timeout(660)
-@pytest.mark.parametrize("version", [BUILDS[0], NEWEST])
+@pytest.mark.parametrize("version", BUILDS)
 def test_the_source_needs_no_name_that_a_build_lacks(version):
     assert unhandled(conda_python(version)) == []
 
@@ -46,3 +48,22 @@ def test_the_source_needs_no_name_that_a_build_lacks(version):
 @pytest.mark.integration
 def test_each_listed_fallback_is_still_in_the_source():
     assert set(FALLBACKS) <= {use[:2] for use in source_uses()}
+
+
+def test_ruff_keeps_each_compiled_module_on_the_syntax_that_cython_knows():
+    """Cython silently compiles `except A, B:` as `except A as B:`."""
+    targets = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["ruff"]["per-file-target-version"]
+    listed = {
+        f"{directory}/{name}".replace("/", ".")
+        for pattern in targets
+        if pattern.startswith("engine/")
+        for directory, _, names in [pattern.removesuffix(".py").rpartition("/")]
+        for name in names.strip("{}").split(",")
+    }
+    (compiled,) = (
+        ast.literal_eval(each.value)
+        for each in ast.parse((ROOT / "setup.py").read_text()).body
+        if isinstance(each, ast.AnnAssign) and each.target.id == "HOT_MODULES"
+    )
+    assert listed == set(compiled)
+    assert set(targets.values()) <= {"py38", "py311"}

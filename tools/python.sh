@@ -8,7 +8,8 @@
 # shellcheck disable=SC2086  # make splits the path of the environment at spaces too
 set -eu
 
-OLDEST=11 NEWEST=14
+# The oldest version that rpk runs on, and the newest for which every dependency has a wheel.
+OLDEST=14 NEWEST=14
 # The oldest py-rattler that is tested, and the oldest Python for which it has a wheel.
 RATTLER=0.25 OLDEST_FOR_RATTLER=8
 VENV=${VENV:-.venv} OWN=.rpk-python
@@ -84,24 +85,24 @@ has() { command -v "$1" >/dev/null; }
 # Prints the next step for a host on which no supported Python could be found or installed.
 advice() {
     if has dnf; then
-        echo "sudo dnf install python3.12"
+        echo "sudo dnf install python3.$NEWEST"
     elif has apt-get && ! first runs_rattler >/dev/null; then
         echo "sudo apt-get update && sudo apt-get install python3-venv"
-    elif has apt-get && package=$(apt-cache pkgnames python3.1 | grep -x "python3\.1[${OLDEST#1}-${NEWEST#1}]-venv" | sort | tail -n 1 | grep .); then
+    elif has apt-get && package=$(apt-cache pkgnames python3.$NEWEST | grep -xF python3.$NEWEST-venv); then
         echo "sudo apt-get install $package"
     elif has zypper; then
-        echo "sudo zypper install python311"
+        echo "sudo zypper install python3$NEWEST"
     elif has brew; then
-        echo "brew install python@3.13"
+        echo "brew install python@3.$NEWEST"
     else
-        echo "install Python 3.$OLDEST to 3.$NEWEST, and pass its path to make in PYTHON="
+        echo "install Python 3.$NEWEST, and pass its path to make in PYTHON="
     fi
 }
 
 # Installs conda-forge's Python into the clone, with py-rattler under an older Python.
 install_own() (
     older=$(first runs_rattler) || exit 1
-    say "No Python 3.$OLDEST to 3.$NEWEST with its venv module was found;"
+    say "No Python 3.$NEWEST with its venv module was found;"
     say "installing conda-forge's Python 3.$NEWEST into $OWN."
     # In the clone, because /tmp may be mounted noexec.
     scratch=build/python-download
@@ -144,7 +145,7 @@ choose() {
     elif is_musl; then
         fail "rpk needs glibc 2.28 or later, and this host has musl" "use a host or a container with glibc, such as Debian"
     else
-        fail "no Python 3.$OLDEST to 3.$NEWEST with its venv module was found or installed" "$(advice)"
+        fail "no Python 3.$NEWEST with its venv module was found or installed" "$(advice)"
     fi
 }
 

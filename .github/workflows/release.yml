@@ -17,7 +17,7 @@ jobs:
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
-        python: ["3.11", "3.12", "3.13", "3.14", "3.15"]
+        python: ["3.14", "3.15"]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -42,7 +42,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - run: make dist
       - uses: actions/upload-artifact@v4
         with:
@@ -63,7 +63,7 @@ jobs:
       # Not the tests' toolchains: every action of this job can read a token that writes to the repository.
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11" # the version that the executable bundles
+          python-version: "3.14" # the version that the executable bundles
       - uses: actions/download-artifact@v5
         with:
           path: dist/built

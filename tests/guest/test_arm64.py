@@ -18,13 +18,13 @@ def arm_python(directory):
     """Return a script that runs the interpreter, also for its subprocesses: binfmt_misc would change the host."""
     system, script = directory / "system", directory / "python"
     subprocess.run(
-        ["mmdebstrap", "--variant=extract", "--skip=check/qemu", "--arch=arm64", "--include=python3,libstdc++6", "bookworm", system],
+        ["mmdebstrap", "--variant=extract", "--skip=check/qemu", "--arch=arm64", "--include=python3.14,libstdc++6", "forky", system],
         check=True,
     )  # fmt: skip
     dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
     subprocess.run(
         [
-            sys.executable, "-m", "pip", "install", "--quiet", "--only-binary=:all:", "--python-version=3.11",
+            sys.executable, "-m", "pip", "install", "--quiet", "--only-binary=:all:", "--python-version=3.14",
             *(f"--platform=manylinux{floor}_aarch64" for floor in ("2014", "_2_17", "_2_28")),
             "--constraint", ROOT / "requirements.lock", "--target", directory / "packages", *dependencies,
         ],
@@ -32,7 +32,7 @@ def arm_python(directory):
     )  # fmt: skip
     script.write_text(
         f"#!/bin/sh\nexport PYTHONHOME={system}/usr PYTHONPATH={shlex.quote(str(ROOT))}:{directory}/packages\n"
-        f'exec qemu-aarch64 -L {system} -0 {script} {system}/usr/bin/python3.11 "$@"\n'
+        f'exec qemu-aarch64 -L {system} -0 {script} {system}/usr/bin/python3.14 "$@"\n'
     )
     script.chmod(0o755)
     return script

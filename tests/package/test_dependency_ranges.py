@@ -1,12 +1,9 @@
-"""Run the library-dependent tests with the lowest and newest allowed dependencies. Needs the package index."""
+"""Run the library-dependent tests with the newest allowed dependencies. Needs the package index."""
 
 import tomllib
 
 import pytest
 from packaging.requirements import Requirement
-
-from tests.package.conftest import Environment
-from tests.support.external.conda_python import OLDEST, conda_python
 
 pytestmark = [pytest.mark.soak, pytest.mark.timeout(3600)]
 
@@ -41,27 +38,11 @@ TESTS = (
 )
 
 
-def lower_bounds(project):
-    for line in (*project["dependencies"], *project["optional-dependencies"]["all"]):
-        requirement = Requirement(line)
-        (lowest,) = (each.version for each in requirement.specifier if each.operator == ">=")
-        yield f"{requirement.name}=={lowest}"
-
-
-@pytest.mark.parametrize("end", ["lowest", "newest"])
-def test_suite_passes_at_each_end_of_the_dependency_ranges(end, environment, source, tmp_path):
-    if end == "lowest":  # these versions have wheels for the lowest supported Python only
-        environment = Environment(tmp_path / "oldest", conda_python(OLDEST))
+def test_suite_passes_with_the_newest_releases(environment, source):
     pyproject = tomllib.loads((source / "pyproject.toml").read_text())
-    pins = list(lower_bounds(pyproject["project"])) if end == "lowest" else []
     tools = [line for line in pyproject["dependency-groups"]["dev"] if Requirement(line).name in TEST_TOOLS]
     # As in the Makefile: the import hook of the default mode loads modules that the start-up tests forbid.
     editable = ("--config-settings", "editable_mode=compat", "--editable")
-    environment.run("pip", "install", "uv")  # pip backtracks for many minutes on the lowest versions
-    environment.run(
-        "uv", "pip", "install", "--python", environment.root, *editable, f"{source}[all]", *pins, *tools
-    )
-    # A deprecation inside an old library is no failure of ours.
-    warnings = ("-W", "default") if end == "lowest" else ()
+    environment.run("pip", "install", *editable, f"{source}[all]", *tools)
     brief = ("-q", "--tb=short", "--disable-warnings", "-rfE")  # a failure shows only the end of the output
-    environment.run("python", "-m", "pytest", *brief, *warnings, *TESTS, cwd=source)
+    environment.run("python", "-m", "pytest", *brief, *TESTS, cwd=source)

@@ -93,6 +93,6 @@ def test_python_3_6_gets_the_install_command(host_with):
     host = host_with("3.6")
     done = host.run("make up")
     assert done.returncode == 2
-    assert done.stdout.startswith("error: no Python 3.11 to 3.14 ")
+    assert done.stdout.startswith("error: no Python 3.14 ")
     assert "\nhint: sudo " in done.stdout
     assert host.output("git status --porcelain --ignored") == ""

@@ -100,21 +100,21 @@ def host(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("installed", "chosen"),
+    "installed",
     [
-        ({"python3": 11, "python3.13": 13}, "3.11"),
-        ({"python3": 9, "python3.11": 11, "python3.12": 12}, "3.12"),
-        ({"python3": 6, "python3.12": 12}, "3.12"),
-        ({"python3.12": 12}, "3.12"),
-        ({"python3": 15, "python3.13": 13}, "3.13"),
+        {"python3": 14, "python3.13": 13},
+        {"python3": 11, "python3.13": 13, "python3.14": 14},
+        {"python3": 6, "python3.14": 14},
+        {"python3.14": 14},
+        {"python3": 15, "python3.14": 14},
     ],
 )
-def test_a_supported_python3_precedes_the_newest_supported_version(host, installed, chosen):
+def test_the_supported_python_is_found_under_either_name(host, installed):
     for name, minor in installed.items():
         host.python(name, minor)
     done = host.make("up")
     assert (done.returncode, done.stderr) == (0, "")
-    assert host.calls() == [f"{chosen} tools/up.py"]
+    assert host.calls() == ["3.14 tools/up.py"]
 
 
 def targets():
@@ -130,7 +130,7 @@ def test_no_target_creates_anything_without_a_python(host, target):
     before = set(host.clone.rglob("*"))
     done = host.make(target, "HOSTS=a")
     assert done.returncode == 2
-    assert "hint: sudo dnf install python3.12\n" in done.stderr
+    assert "hint: sudo dnf install python3.14\n" in done.stderr
     assert set(host.clone.rglob("*")) == before
     assert host.calls() == []
 
@@ -138,25 +138,25 @@ def test_no_target_creates_anything_without_a_python(host, target):
 @pytest.mark.parametrize("defect", ["shim", "no venv module", "prerelease"])
 def test_an_unfit_python_does_not_hide_a_later_one(host, defect):
     if defect == "shim":
-        host.program("python3.12", "#!/bin/sh\nexit 127\n")
+        host.program("python3.14", "#!/bin/sh\nexit 127\n")
     else:
-        host.python("python3.12", 13, has_pip=defect == "prerelease", is_ordinary=defect != "prerelease")
-    host.path.append(host.python(host.home / "other bin" / "python3.12", 12).parent)
+        host.python("python3.14", 15, has_pip=defect == "prerelease", is_ordinary=defect != "prerelease")
+    host.path.append(host.python(host.home / "other bin" / "python3.14", 14).parent)
     assert host.make("up").returncode == 0
-    assert host.versions() == {"3.12"}
+    assert host.versions() == {"3.14"}
 
 
 def test_pyenv_without_the_projects_version_keeps_its_own(host):
-    installed = host.python(host.home / "versions" / "python3", 12)
+    installed = host.python(host.home / "versions" / "python3", 14)
     (host.clone / ".python-version").write_text("3.14\n")
-    host.program("pyenv", "#!/bin/sh\n[ ! -e .python-version ] && echo 3.12.1\n")
-    host.program("python3", f'#!/bin/sh\n[ "$PYENV_VERSION" = 3.12.1 ] && exec {installed} "$@"\n')
+    host.program("pyenv", "#!/bin/sh\n[ ! -e .python-version ] && echo 3.14.1\n")
+    host.program("python3", f'#!/bin/sh\n[ "$PYENV_VERSION" = 3.14.1 ] && exec {installed} "$@"\n')
     assert host.make("up").returncode == 0
-    assert host.versions() == {"3.12"}
+    assert host.versions() == {"3.14"}
 
 
 def test_conda_forge_is_installed_once_and_announced(host):
-    host.python("python3", 9)
+    host.python("python3", 13)
     host.serve_conda_forge()
     assert "installing conda-forge's Python 3.14 into .rpk-python" in host.make("up").stderr
     assert host.calls()[-1] == "3.14 tools/up.py"
@@ -191,8 +191,8 @@ def test_an_unsupported_newer_python_is_the_last_resort(host):
     ("has_pip", "packages", "hint"),
     [
         (False, "", "sudo apt-get update && sudo apt-get install python3-venv"),
-        (True, "python3.10-venv python3.11-dev python3.11-venv", "sudo apt-get install python3.11-venv"),
-        (True, "python3.10-venv", "install Python 3.11 to 3.14, and pass its path to make in PYTHON="),
+        (True, "python3.13-venv python3.14-dev python3.14-venv", "sudo apt-get install python3.14-venv"),
+        (True, "python3.13-venv", "install Python 3.14, and pass its path to make in PYTHON="),
     ],
 )
 def test_the_hint_names_a_package_that_apt_has(host, has_pip, packages, hint):
@@ -212,20 +212,20 @@ def test_musl_is_named_instead_of_a_download(host):
 
 
 def test_the_variable_precedes_the_path(host):
-    host.python("python3", 12)
-    assert host.make("up", f"PYTHON={host.python(host.home / 'my python', 11)}").returncode == 0
-    assert host.versions() == {"3.11"}
+    host.python("python3", 14)
+    assert host.make("up", f"PYTHON={host.python(host.home / 'my python', 15)}").returncode == 0
+    assert host.versions() == {"3.15"}
 
 
-@pytest.mark.parametrize("name", ["python3.9", "absent"])
+@pytest.mark.parametrize("name", ["python3.13", "absent"])
 def test_an_unfit_variable_is_refused(host, name):
-    host.python("python3", 12)
-    host.python("python3.9", 9)
+    host.python("python3", 14)
+    host.python("python3.13", 13)
     assert host.make("test", f"PYTHON={name}").stderr.startswith(f"error: PYTHON={name} ")
     assert not host.venv.exists()
 
 
-@pytest.mark.parametrize("minor", [11, 15])
+@pytest.mark.parametrize("minor", [14, 15])
 @pytest.mark.parametrize("variable", ["", "python3", "python3.13", "absent"])
 def test_an_installed_environment_is_kept_and_not_installed_again(host, minor, variable):
     host.python("python3", 9)
@@ -239,30 +239,30 @@ def test_an_installed_environment_is_kept_and_not_installed_again(host, minor, v
 
 @pytest.mark.parametrize("cause", ["too old", "removed", "upgraded"])
 def test_an_obsolete_environment_is_replaced_and_installed_in_one_run(host, cause):
-    host.python("python3", 12)
-    host.environment(11)
+    host.python("python3", 14)
+    host.environment(14)
     host.make("interpreted")
     if cause == "removed":
         (host.venv / "bin" / "python").unlink()
     else:
-        host.environment(9) if cause == "too old" else host.environment(13, created=11)
-    host.path.insert(0, host.python(host.venv / "bin" / "python3", 13).parent)
+        host.environment(13) if cause == "too old" else host.environment(15, created=14)
+    host.path.insert(0, host.python(host.venv / "bin" / "python3", 15).parent)
     assert "Replacing .venv, because its Python" in host.make("interpreted").stderr
-    assert [call.split()[:2] for call in host.calls()] == [["3.12", "tools/install.py"]]
+    assert [call.split()[:2] for call in host.calls()] == [["3.14", "tools/install.py"]]
     assert not (host.venv / "extra").exists()
 
 
-@pytest.mark.parametrize(("present", "chosen"), [(15, "3.12"), (11, "3.11")])
-def test_the_variable_replaces_only_an_unsupported_environment_without_rpk(host, present, chosen):
-    host.python("python3.12", 12)
+@pytest.mark.parametrize(("present", "named"), [(15, 14), (14, 15)])
+def test_the_variable_replaces_only_an_unsupported_environment_without_rpk(host, present, named):
+    host.python("chosen", named)
     host.environment(present)
     (host.venv / "bin" / "rpk").unlink()
-    assert host.make("up", "PYTHON=python3.12").returncode == 0
-    assert host.versions() == {chosen}
+    assert host.make("up", "PYTHON=chosen").returncode == 0
+    assert host.versions() == {"3.14"}
 
 
 def test_the_environment_may_have_another_name(host):
-    host.python("python3", 12)
+    host.python("python3", 14)
     assert host.make("interpreted", "VENV=other").returncode == 0
     assert (host.clone / "other" / ".installed").exists()
     assert not host.venv.exists()
@@ -270,7 +270,7 @@ def test_the_environment_may_have_another_name(host):
 
 @pytest.mark.parametrize("doubt", ["link", "no virtual environment", "fails", "no successor"])
 def test_an_environment_in_doubt_is_not_deleted(host, doubt):
-    host.python("python3", 6 if doubt == "no successor" else 12)
+    host.python("python3", 6 if doubt == "no successor" else 14)
     host.environment(9)
     if doubt == "link":
         host.venv.symlink_to(host.venv.rename(host.home / "shared"))
@@ -283,10 +283,10 @@ def test_an_environment_in_doubt_is_not_deleted(host, doubt):
     assert (host.venv / "extra").exists()
 
 
-@pytest.mark.parametrize(("default", "chosen"), [(11, "3.11"), (9, "3.12")])
+@pytest.mark.parametrize(("default", "chosen"), [(15, "3.15"), (13, "3.14")])
 def test_a_wheel_is_built_for_python3_if_that_is_supported(host, default, chosen):
     host.python("python3", default, has_pip=False)
     host.python("python3.13", 13)
-    host.environment(12)
+    host.environment(14)
     assert host.make("wheel").returncode == 0
     assert host.calls() == [f"{chosen} tools/install.py --wheel"]

@@ -20,7 +20,7 @@ from tests.package.conftest import NOT_SOURCE
 from tests.support.brokers.local_cluster import RPK
 from tests.support.cache import conda_environment
 from tests.support.data.wasm_modules import module
-from tests.support.external.conda_python import BUILDS, DEFAULT, OLDEST, conda_python
+from tests.support.external.conda_python import BUILDS, DEFAULT, conda_python
 from tests.support.fakes.machines import MACHINES
 from tests.support.standard_names import unhandled
 from tests.support.waiting import WAIT_SECONDS_MAX, wait_until
@@ -32,7 +32,7 @@ pytestmark = [pytest.mark.soak, pytest.mark.timeout(1800)]
 ROOT = Path(__file__).resolve().parents[2]
 EXTRAS = "query,iceberg,kubernetes"
 """With `tiered`, which is always included, these are all that have wheels."""
-EXECUTABLES = [f"executable-{version}" for version in (OLDEST, DEFAULT)]
+EXECUTABLES = [f"executable-{DEFAULT}"]
 INSTALLATIONS = [*EXECUTABLES, *(f"conda-{version}" for version in BUILDS)]
 
 

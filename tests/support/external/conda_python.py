@@ -6,11 +6,10 @@ import pytest
 
 from tests.support.cache import conda_environment
 
-OLDEST, NEWEST = "3.11", "3.15"
 DEFAULT = (Path(__file__).parents[3] / ".python-version").read_text().strip()
 """The version for development, and the newest for which every extra has wheels."""
-BUILDS = ("3.11.0", "3.12.3", "3.13", "3.14", NEWEST)
-"""One of each supported version. Those up to 3.11.9 and 3.12.3 were built for glibc 2.12, and later ones for 2.17."""
+BUILDS = ("3.14", "3.15")
+"""One of each supported version."""
 
 
 def conda_python(version: str) -> Path:

@@ -1,7 +1,8 @@
 """A new user's situation on a test server: sudo, and a fresh clone of this repository's last commit.
 
 Create the servers with `packages=PREREQUISITES` or `WITH_COMPILER`. They have no route to a package index, so this
-machine's pip downloads the locked wheels once, and each server gets them as an index on its own disk.
+machine's pip downloads the locked wheels once, and each server gets them as an index on its own disk. It gets the
+supported Python in the same way, because `make` could not download it.
 """
 
 import hashlib
@@ -16,6 +17,7 @@ from pathlib import Path
 
 from packaging.utils import parse_wheel_filename
 
+from tests.support.external.conda_python import DEFAULT, conda_python
 from tests.support.machines.servers import BASE, Server, Servers
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -25,8 +27,8 @@ WITH_COMPILER = (*PREREQUISITES, "gcc", "libc6-dev", "python3-dev")
 USER = "reader"
 DIRECTORY = f"/home/{USER}/rpk"
 _INDEX = "/srv/wheels"
-_PYTHON, _GLIBC_MINOR = "3.11", 36
-"""The versions in `servers.SUITE`."""
+_GLIBC_MINOR = 36
+"""The version in `servers.SUITE`."""
 
 
 def package_index() -> Path:
@@ -46,7 +48,7 @@ def package_index() -> Path:
         subprocess.run(
             [
                 sys.executable, "-m", "pip", "download", "--quiet", "--disable-pip-version-check", "--dest", new,
-                "--constraint", lock, "--only-binary", ":all:", "--python-version", _PYTHON,
+                "--constraint", lock, "--only-binary", ":all:", "--python-version", DEFAULT,
                 *(f"--platform={tag}_{platform.machine()}" for tag in tags), *wanted,
             ],
             check=True, timeout=600,
@@ -68,11 +70,13 @@ class Clone:
         server.add_sudo_user(USER, "/bin/bash")
         server.add_default_route()
         shutil.copytree(package_index(), server.root / _INDEX.lstrip("/"))
+        shutil.copytree(conda_python(DEFAULT).parents[1], server.root / "opt/python", symlinks=True)
+        (server.root / f"usr/local/bin/python{DEFAULT}").symlink_to(f"/opt/python/bin/python{DEFAULT}")
         (server.root / "etc" / "pip.conf").write_text(f"[global]\nindex-url = file://{_INDEX}\n")
         subprocess.run(
             ["git", "clone", "--quiet", "--no-hardlinks", ROOT, self.path], check=True, timeout=120
         )
-        lan.ssh(server, f"chmod -R a+rX {_INDEX} /etc/pip.conf && chown -R {USER}: {DIRECTORY}")
+        lan.ssh(server, f"chmod -R a+rX /opt/python {_INDEX} /etc/pip.conf && chown -R {USER}: {DIRECTORY}")
 
     def command(self, script: str) -> list[str]:
         """Return the command line that runs a bash script in the clone, in a new login of the user."""

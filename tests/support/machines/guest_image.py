@@ -9,10 +9,10 @@ import tomllib
 from pathlib import Path
 
 from tests.support.cache import locked
-from tests.support.external.conda_python import conda_python
+from tests.support.external.conda_python import DEFAULT, conda_python
 
 ROOT = Path(__file__).resolve().parents[3]
-SUITE, PYTHON = "bookworm", "3.11"
+SUITE = "bookworm"
 NOT_SOURCE = shutil.ignore_patterns("*.so", "*.c", "__pycache__")
 # tiny-initramfs only satisfies the kernel's dependency: NVMe and ext4 are built in, so no initramfs is needed.
 PACKAGES = (
@@ -72,8 +72,7 @@ while read -r request; do
     echo "$?:$(base64 -w0 /run/stdout):$(base64 -w0 /run/stderr)"
 done
 """,
-    "usr/lib/python3/dist-packages/rpk.pth": "/opt/rpk\n",
-    "usr/local/bin/rpk": """#!/usr/bin/python3
+    "usr/local/bin/rpk": """#!/opt/rpk/python/bin/python3
 import sys
 from rpk.cli.main import main
 sys.exit(main())
@@ -104,11 +103,13 @@ def rpk_disk(image: Path) -> Path:
         tree = Path(directory)
         for package in ("rpk", "engine"):
             shutil.copytree(ROOT / package, tree / package, ignore=NOT_SOURCE)
-        python = conda_python(PYTHON)
+        python = conda_python(DEFAULT)  # Debian's is too old
         _run(python, "-m", "compileall", "-q", tree)
         dependencies = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dependencies"]
         locked_wheels = ("--only-binary=:all:", "--constraint", ROOT / "requirements.lock")
         _run(python, "-m", "pip", "install", "--quiet", "--target", tree, *locked_wheels, *dependencies)
+        shutil.copytree(python.parents[1], tree / "python", symlinks=True)
+        (tree / f"python/lib/python{DEFAULT}/site-packages/rpk.pth").write_text("/opt/rpk\n")
         return format_disk(image, "rpk", 1024, tree)
 
 
