@@ -7,7 +7,6 @@ ports with a temporary data directory. Both are removed when the program exits, 
 from __future__ import annotations
 
 import os
-import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from types import TracebackType
@@ -111,9 +110,6 @@ class KafkaBroker:
             return topics, {listing.name for listing in listings}
 
     def _client(self) -> KafkaClient:
-        # Importing kafka-python warns on Python 3.11 and 3.12, which would fail tests that run with -W error.
-        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
-            import rpk.client.kafka.connection  # noqa: F401
         address = Value(text=self.bootstrap_servers, source="rpk.testing")
         return KafkaClient(Settings({"brokers": address}), Deadline(REQUEST_S))
 

@@ -31,10 +31,7 @@ class NestedTooDeeply(ValueError):
 def parse_json(text: str | bytes | bytearray, *, depth_max: int = DEPTH_MAX, **options: Any) -> Any:  # noqa: ANN401 - as `json.loads`
     """Return `json.loads(text, **options)`. Raises ValueError, which is `NestedTooDeeply` beyond the limit."""
     check_depth(text, depth_max)
-    try:
-        return json.loads(text, **options)
-    except RecursionError:  # Python 3.11 has too few frames for a record at the limit
-        raise NestedTooDeeply(depth_max) from None
+    return json.loads(text, **options)
 
 
 def check_depth(text: str | bytes | bytearray, depth_max: int = DEPTH_MAX) -> None:

@@ -1,7 +1,6 @@
 """The system calls of the broker that differ between Linux and macOS.
 
-A Python that was built for an old C library, as conda's is, lacks names that every supported kernel has. Their values
-are part of Linux's ABI, so the source gives them as defaults. `tests/test_python_builds.py` checks all such names.
+`tests/test_python_builds.py` checks that conda's builds of Python, which are for an old C library, have each name.
 """
 
 import errno
@@ -43,7 +42,7 @@ if sys.platform == "darwin":
         return os.write(socket, os.pread(file, count, position))
 
 else:
-    BOOT_CLOCK: int = getattr(time, "CLOCK_BOOTTIME", 7)
+    BOOT_CLOCK: int = time.CLOCK_BOOTTIME
     OPEN_FILES = "/proc/self/fd"
     _OPEN_FILES_MAX = 1 << 20
     send_file = os.sendfile

@@ -116,8 +116,7 @@ def _open(path: Path) -> None:
 def _create_in(directory: Path) -> None:
     # access(2) ignores capabilities, so a nameless file confirms its refusal.
     if sys.platform == "linux" and not os.access(directory, os.W_OK | os.X_OK):
-        nameless = getattr(os, "O_TMPFILE", 0o20000000 | os.O_DIRECTORY)  # older conda builds lack the name
-        os.close(os.open(directory, nameless | os.O_RDWR | os.O_CLOEXEC, 0o600))
+        os.close(os.open(directory, os.O_TMPFILE | os.O_RDWR | os.O_CLOEXEC, 0o600))
 
 
 def _attempt(action: Callable[[Path], object], path: Path) -> None:

@@ -168,7 +168,7 @@ class ObjectStore:
 
         Raises `BucketUnusable` if the library is not installed or the settings are invalid.
         """
-        os.environ.setdefault("TOKIO_WORKER_THREADS", str(min(_THREADS_MAX, os.cpu_count() or 1)))
+        os.environ.setdefault("TOKIO_WORKER_THREADS", str(min(_THREADS_MAX, os.process_cpu_count() or 1)))
         try:
             import obstore
         except ImportError as error:

@@ -114,9 +114,8 @@ def _open(directory: str, block: int) -> tuple[int, int]:
     unsupported.
     """
     flags = os.O_RDWR | os.O_DIRECT | os.O_CLOEXEC
-    unnamed = getattr(os, "O_TMPFILE", 0o20000000 | os.O_DIRECTORY)  # older conda builds lack the name
     try:
-        descriptor = os.open(directory, flags | unnamed, 0o600)
+        descriptor = os.open(directory, flags | os.O_TMPFILE, 0o600)
     except OSError:
         name_descriptor, name = tempfile.mkstemp(prefix=".rpk-iotune-", dir=directory)
         try:

@@ -208,7 +208,7 @@ class HostReader:
         except OSError:
             return False
         try:
-            os.lseek(descriptor, beyond_bytes, getattr(os, "SEEK_DATA", 3))  # older conda builds lack it
+            os.lseek(descriptor, beyond_bytes, os.SEEK_DATA)
         except OSError:
             return False  # ENXIO: no data up to the end
         else:

@@ -25,10 +25,8 @@ def context(tls: Tls) -> ssl.SSLContext:
         ssl_context = ssl.create_default_context(cafile=tls.ca_file or None)
     except (OSError, ssl.SSLError) as error:
         raise ConfigError(f"cannot use the CA file {tls.ca_file}", cause=str(error)) from error
-    # Behave alike on every Python: 3.13 rejects some CAs, such as Strimzi's, and older versions reject an
-    # intermediate CA.
+    # The default rejects some CAs, such as Strimzi's.
     ssl_context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    ssl_context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if tls.insecure_skip_verify:
         ssl_context.check_hostname = False
         ssl_context.verify_mode = ssl.CERT_NONE

@@ -9,7 +9,7 @@ from contextlib import suppress
 from engine.transforms.worker.sandbox.kernel import syscall
 
 _CREATE, _ADD, _RESTRICT = 444, 445, 446
-_O_PATH: int = getattr(os, "O_PATH", 0o10000000)  # older conda builds lack the name
+_O_PATH: int = getattr(os, "O_PATH", 0o10000000)  # macOS lacks the name
 _VERSION = 1
 _BENEATH, _PORT = 1, 2
 _READ_FILE, _READ_DIRECTORY = 1 << 2, 1 << 3
