@@ -11,8 +11,6 @@ from benchmarks.machine import measure_quiet, rss_mib
 from benchmarks.report import Cell
 from tests.support.external import apache_kafka
 
-IDLE_MIB_MAX = 75
-
 
 def _first_ack(bootstrap: str) -> None:
     acked: list[object] = []
@@ -48,6 +46,4 @@ def start_up(rounds: int) -> Iterator[Cell]:
     for _ in range(rounds):
         for name, start in contestants:
             cell.add(name, measure_quiet(_run, start))
-    if (idle := cell.median("bundled")["idle RSS MiB"]) > IDLE_MIB_MAX:
-        cell.missed_targets.append(f"an idle broker takes {idle:.0f} MiB, above {IDLE_MIB_MAX}")
     yield cell

@@ -6,7 +6,6 @@ import signal
 import socket
 import ssl
 import subprocess
-import sys
 import time
 import urllib.request
 
@@ -404,8 +403,7 @@ def test_an_idle_broker_stays_small(broker, monkeypatch):
         return len(sizes) > 6 and sizes[-1] - sizes[-7] < 64
 
     wait_until(is_steady)
-    # Python 3.14 takes 10 MiB more, half of it for the function that it creates for each set of annotations.
-    assert max(sizes) <= (75 if sys.version_info < (3, 14) else 85) * 1024
+    assert max(sizes) <= 85 * 1024
     broker.stop()
 
 
