@@ -169,7 +169,7 @@ publish:
 # One resolution for all platforms and supported Python versions. Versions that are not updated stay as they are.
 lock:
 	@test -x build/uv/bin/uv || { python=$$($(CHOOSE) print) && "$$python" -m venv build/uv && build/uv/bin/pip install --quiet --disable-pip-version-check uv; }
-	build/uv/bin/uv pip compile --quiet pyproject.toml --universal --python-version 3.11 --all-extras --group dev --no-annotate \
+	build/uv/bin/uv pip compile --quiet pyproject.toml --universal --python-version 3.14 --all-extras --group dev --no-annotate \
 		--custom-compile-command "make lock" --output-file $(LOCK) $(if $(PACKAGES),$(PACKAGES:%=--upgrade-package %),--upgrade)
 	@for name in $(PACKAGES); do grep -qi "^$${name%%=*}==" $(LOCK) || { echo "error: $$name is not in $(LOCK); check its spelling there" >&2; exit 2; }; done
 

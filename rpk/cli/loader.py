@@ -13,7 +13,7 @@ from typing import Any, get_args
 import typer
 from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 
-from rpk.cli import options, usage, words
+from rpk.cli import options, usage, values, words
 from rpk.cli.declare import command_of, option, options_of
 from rpk.cli.empty_values import Given, refuse_empty_values
 from rpk.cli.table import GLOBAL_FLAGS, ROOT
@@ -87,11 +87,11 @@ class LazyGroup(TyperGroup):
         line = list(words.tokens(args, flags, interspersed=False))
         unknown = next((token.name for token in line if token.kind in ("unknown", "number")), None)
         if self.table.default is not None and (unknown or self._for_default(line)):
-            return super().parse_args(ctx, [self.table.default, *args])
+            return values.parse(self, ctx, [self.table.default, *args], {})
         if unknown:
             raise usage.unknown_flag(self.path, unknown, flags)
         try:
-            return super().parse_args(ctx, words.for_parser(line))
+            return values.parse(self, ctx, words.for_parser(line), {})
         except typer.TyperException as error:
             raise usage.invalid_usage(self.path, error.format_message()) from error
 
@@ -101,9 +101,12 @@ class LazyGroup(TyperGroup):
 
     def invoke(self, ctx: Any) -> None:  # noqa: ANN401 - as in parse_args
         """Run the subcommand, or print the help if there is none."""
-        super().invoke(ctx)
-        if ctx.invoked_subcommand is None:
+        if not ctx.args:
             self.show_help()
+            return
+        name, command, rest = self.resolve_command(ctx, ctx.args)
+        with command.make_context(name, rest, parent=ctx) as context:
+            command.invoke(context)
 
     def list_commands(self, ctx: object) -> list[str]:
         """Return the subcommand names in table order, including hidden ones."""
@@ -138,7 +141,7 @@ class Leaf(TyperCommand):
     path: str
     entry: Command
     value_types: Mapping[str, object]
-    """The types of the command's own parameters. Since Python 3.14, typer's callback does not have them."""
+    """The types of the command's own parameters."""
     markers: Mapping[str, Sequence[object]]
     """The `Annotated` metadata of the command's own parameters; see `rpk.config.parameters`."""
     makes_changes: bool
@@ -175,26 +178,25 @@ class Leaf(TyperCommand):
             from rpk.cli.selectors import refuse_conflicts
 
             refuse_conflicts(self.path, line, flags)
-        takes_extra, ctx.allow_extra_args = ctx.allow_extra_args, True
         with self._habit_hints():
             try:
-                extra = super().parse_args(ctx, words.for_parser(line))
+                extra = values.parse(self, ctx, words.for_parser(line), self.value_types)
             except typer.TyperException as error:
                 raise usage.invalid_usage(self.path, error.format_message()) from error
-        if extra and not takes_extra:
+        if extra and not ctx.allow_extra_args:
             raise usage.extra_arguments(self.path, extra)
         self._split_lines(ctx.params)
         return extra
 
-    def _split_lines(self, values: dict[str, Any]) -> None:
+    def _split_lines(self, parsed: dict[str, Any]) -> None:
         """Split the lists of names among the parsed values at line breaks."""
-        if values.get("regex"):  # one line of a verbose pattern may match more than the whole
+        if parsed.get("regex"):  # one line of a verbose pattern may match more than the whole
             return
         for each in self.params:
             name = each.name or ""
             markers = self.markers.get(name, ())
-            if values.get(name) and (NAMES in markers or (each.nargs == -1 and VERBATIM not in markers)):
-                values[name] = tuple(line_separated(values[name]))
+            if parsed.get(name) and (NAMES in markers or (each.nargs == -1 and VERBATIM not in markers)):
+                parsed[name] = list(line_separated(parsed[name]))
 
     @contextmanager
     def _habit_hints(self) -> Iterator[None]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
 
@@ -87,22 +86,8 @@ def unknown_flag(path: str, name: str, flags: Iterable[str], others: Sequence[st
 
 def invalid_usage(path: str, message: str) -> UsageError:
     """Convert typer's error `message` to a UsageError for the command at `path`."""
-    message = re.sub(r"(?<=is not a valid )int\b", "integer", message).rstrip(".")
-    message = re.sub(r"(\S+) is not in the range (\S+)$", _describe_range, message)
+    message = message.rstrip(".")
     return UsageError(f"{path}: {message[:1].lower()}{message[1:]}", hint=_usage_hint(path))
-
-
-def _describe_range(match: re.Match[str]) -> str:
-    """Reword typer's ranges: `x>=1`, `x<=9` and `1<=x<=9`."""
-    value, bounds = match.groups()
-    for pattern, args in (
-        (r"(.+)<=x<=(.+)", r"between \1 and \2"),
-        (r"x>=(.+)", r"at least \1"),
-        (r"x<=(.+)", r"at most \1"),
-    ):
-        if parts := re.fullmatch(pattern, bounds):
-            return f"must be {parts.expand(args)}, got {value}"
-    return match[0]
 
 
 def extra_arguments(path: str, args: Sequence[str]) -> UsageError:

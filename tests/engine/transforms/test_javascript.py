@@ -75,10 +75,10 @@ def test_log_lines_survive_running_out_of_memory(filling):
     assert [line.text for line in actual.logs] == ["before"]
 
 
-def test_a_script_can_catch_a_failed_allocation():
+def test_a_script_cannot_catch_a_failed_allocation():
     source = "export default () => { try { new Uint8Array(1e8) } catch { console.log('too large') } }"
     actual = transform(source, [b"a", b"b"], limits=Limits(memory_bytes=4 << 20))
-    assert (actual.failure, [line.text for line in actual.logs]) == (None, ["too large"] * 2)
+    assert (actual.failure.problem, actual.logs) == (Problem.MEMORY, [])
 
 
 def test_unawaited_jobs_run_within_their_record():
