@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TextIO
 
 from rpk.config.run import Run
-from rpk.out.byte_order_mark import text_encoding
+from rpk.out.decoding import HEAD_BYTES, encoding_of
 from rpk.out.errors import UsageError
 from rpk.system import files
 
@@ -47,6 +47,7 @@ def read_password(run: Run, path: str | None, *, from_stdin: bool) -> str | None
 def _first_line(stdin: TextIO) -> str:
     """Read only the first line, leaving the rest of stdin for prompts."""
     data = stdin.buffer.readline()
-    if text_encoding(data) != "utf-8":  # in other encodings the byte 0x0A may be part of a character
+    # In other encodings, the byte 0x0A is only part of a character, so the line may be too short to show the encoding.
+    if encoding_of(data.ljust(HEAD_BYTES)) != "utf-8":
         data += stdin.buffer.read()
     return files.decode(data, "standard input").partition("\n")[0]

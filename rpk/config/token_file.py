@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import codecs
 import os
 import re
 import stat
 import time
 
+from rpk.out.decoding import decode_text
 from rpk.out.errors import ConfigError
 
 FILE_BYTES_MAX = 256 * 1024
@@ -44,8 +44,7 @@ def _read(path: str) -> str:
         data = file.read(FILE_BYTES_MAX + 1)
     if len(data) > FILE_BYTES_MAX:
         raise ValueError(f"the file is larger than {FILE_BYTES_MAX} bytes")
-    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell writes
-    token = data.decode("utf-16" if is_utf16 else "utf-8-sig", "replace").strip()
+    token = decode_text(data, "replace").strip()
     if not token:
         raise ValueError("the file is empty")
     if not _TOKEN.fullmatch(token):

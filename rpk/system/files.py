@@ -7,7 +7,7 @@ import errno
 import os
 import stat
 
-from rpk.out.byte_order_mark import MARK, text_encoding
+from rpk.out.decoding import decode_text, encoding_of
 from rpk.out.errors import NotFound, OperationFailed, UsageError
 from rpk.system.platform import sync_file
 
@@ -24,7 +24,7 @@ def read_text(path: str) -> str | None:
     try:
         with open(path, "rb") as file:
             return decode(file.read(), path)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except OSError as error:
         raise OperationFailed(f"cannot read {path}", cause=error.strerror or str(error)) from error
@@ -43,16 +43,15 @@ def decode(data: bytes, source: str) -> str:
 
     Bytes that are not UTF-8 become surrogates, so that they can be written back; `require_unicode` refuses them.
     """
-    encoding = text_encoding(data)
     try:
-        text = data.decode(encoding, "surrogateescape" if encoding == "utf-8" else "strict")
+        text = decode_text(data, "surrogateescape" if encoding_of(data) == "utf-8" else "strict")
     except UnicodeDecodeError as error:
         raise UsageError(
-            f"{source} is not valid {encoding.upper()}",
+            f"{source} is not valid {error.encoding.upper()}",
             cause=f"{error.reason} at byte {error.start}",
             hint="save it as UTF-8",
         ) from error
-    return text.removeprefix(MARK).replace("\r\n", "\n").replace("\r", "\n")
+    return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
 def require_unicode(text: str, source: str, *, first_line: int = 1) -> str:

@@ -9,7 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 
-from rpk.out.byte_order_mark import MARK, TextDecoder
+from rpk.out.decoding import MARK, StreamDecoder
 from rpk.out.errors import UsageError
 from rpk.out.records.csv_header import has_same_names, in_order_of, name_like_data, resembles
 from rpk.out.records.errors import InputError
@@ -66,7 +66,7 @@ class CsvReader:
         self._is_tsv, self._key_column = format == "tsv", key_column
         self._declared = separator
         """The separator that the flag or the file names."""
-        self._decoder = TextDecoder("surrogateescape")
+        self._decoder = StreamDecoder("surrogateescape")
         self._newlines = io.IncrementalNewlineDecoder(
             None, translate=False
         )  # holds back a CR that may begin a CRLF

@@ -13,7 +13,7 @@ import re
 from collections.abc import Callable
 from difflib import get_close_matches
 
-from rpk.out.byte_order_mark import MARK, TextDecoder
+from rpk.out.decoding import MARK, StreamDecoder
 from rpk.out.records.errors import InputError, UnexpectedEnd
 from rpk.out.records.incoming import RECORD_BYTES_MAX, InputRecord
 from rpk.out.records.json_text import NEXT_DOCUMENT, Extent
@@ -102,7 +102,7 @@ def _text_field(item: dict[str, object], name: str) -> bytes | None:
         raise ValueError(f'"{name}_encoding" is {encoding!r}; only "base64" is supported')
     try:
         return base64.b64decode(value, validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise ValueError(f'"{name}" is not base64') from None
 
 
@@ -199,7 +199,7 @@ class JsonReader:
         self.fields = frozenset(("topic", "key", "value", "headers", "timestamp"))
         self.error: InputError | None = None
         self._convert = convert
-        self._decode = TextDecoder()
+        self._decode = StreamDecoder()
         self._scan = json.JSONDecoder(parse_float=_number, parse_constant=_reject_constant).raw_decode
         self._pending: list[str] = []
         self._pending_chars = 0

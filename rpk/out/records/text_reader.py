@@ -5,13 +5,12 @@ from __future__ import annotations
 import codecs
 import re
 
-from rpk.out.byte_order_mark import MARK, marked_encoding
+from rpk.out.decoding import ENCODED_MARKS, HEAD_BYTES, MARK, encoding_of
 from rpk.out.records.errors import InputError
 from rpk.out.records.incoming import InputRecord, Reader
 
 _BYTES_HINT = r"to take the bytes of each line as they are, end the layout with \x0a, as in -f '%v\x0a'"
 _MARK_STARTS = (b"\xef", b"\xfe", b"\xff", b"\0")
-_MARK_BYTES_MAX = 4
 _CONTROL = re.compile(rb"[\0-\x08\n-\x1a\x1c-\x1f]")
 """A line break, or a byte that text lacks. Tabs and the escapes of colors are text."""
 _BARE_LF = re.compile(rb"(?<!\r)\n")
@@ -99,15 +98,12 @@ class TextReader:
     def _decoded(self, data: bytes, *, at_end: bool) -> bytes:
         if self._start is not None:
             data = self._start + data
-            if (
-                len(data) < _MARK_BYTES_MAX
-                and data[:1] in (b"", *_MARK_STARTS)
-                and not (at_end or b"\n" in data)
-            ):
+            if len(data) < HEAD_BYTES and data[:1] in (b"", *_MARK_STARTS) and not (at_end or b"\n" in data):
                 self._start = data
                 return b""
             self._start = None
-            if encoding := marked_encoding(data):
+            if data.startswith(ENCODED_MARKS):
+                encoding = encoding_of(data)
                 errors = "surrogateescape" if encoding == "utf-8" else "strict"
                 self._decoder = codecs.getincrementaldecoder(encoding)(errors)
         if self._decoder is None:

@@ -29,6 +29,7 @@ SAVED = {
     "utf-16-be": lambda text: ("\ufeff" + text).encode("utf-16-be"),
     "utf-16-unmarked": lambda text: text.encode("utf-16-le"),
     "utf-32": lambda text: text.encode("utf-32"),
+    "utf-32-unmarked": lambda text: text.encode("utf-32-le"),
 }
 SPELLINGS = [
     "01234567", "24:00:00", "no", "on", "True", "true", "1e3", "1.10", "1.5", "0x10", "0x_", "1_000", "+1", "12",

@@ -8,7 +8,7 @@ from rpk.config.token_file import read_token
 from rpk.out.errors import ConfigError
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-32"])
 def test_a_token_is_kept_while_its_file_is_missing(tmp_path, encoding):
     path = tmp_path / "token"
     path.write_text("a.b.c\r\n", encoding)
