@@ -41,12 +41,18 @@ def test_unknown_state_filter_is_a_usage_error(invoke):
 @pytest.mark.parametrize(
     ("words", "path"),
     [
-        (("reset-archive",), "/v1/cloud_storage/reset_archive"),
+        (("reset-archive", "--no-confirm"), "/v1/cloud_storage/reset_archive"),
         (("reclaim", "t"), "/v1/topics/reclaim"),
     ],
 )
 def test_repair_commands_call_their_routes(invoke, monkeypatch, words, path):
     paths = []
-    monkeypatch.setattr("rpk.client.admin.connect", lambda _: FakeAdmin(lambda at, *_: paths.append(at)))
+
+    def respond(at, body, _address):
+        if body is None:
+            return [{"topic": "t", "partition": 0, "lost_from": 0, "lost_upto": 5}]
+        return paths.append(at)
+
+    monkeypatch.setattr("rpk.client.admin.connect", lambda _: FakeAdmin(respond))
     assert invoke("cluster", "storage", *words).status == 0
     assert paths == [path]
