@@ -1,7 +1,5 @@
 """The pytest plugin that provides the `kafka_broker` fixture. It starts a broker only when a test requests one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ With pytest, use the `kafka_broker` fixture (`rpk.pytest_plugin`). The broker is
 ports with a temporary data directory. Both are removed when the program exits, even if it is killed.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 It never names the bare requirement `rpk`, which on PyPI is an unrelated program.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -3,8 +3,6 @@
 Nothing here uses `Decimal` arithmetic, which rounds to 28 digits.
 """
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Converts Avro scalars to readable JSON values: decimals as numbers, dates and times in ISO 8601."""
 
-from __future__ import annotations
-
 import math
 import struct
 from datetime import UTC, date, datetime, timedelta

@@ -5,8 +5,6 @@ exactly, or else a decimal, or else the first that accepts it. Text never takes 
 has strings. A value that matches two records, enums or fixed types equally well is rejected.
 """
 
-from __future__ import annotations
-
 from decimal import Decimal
 from typing import Any, NamedTuple
 

@@ -6,8 +6,6 @@ Other logical types use their underlying types (a date is a number of days); a d
 ISO 8601 text.
 """
 
-from __future__ import annotations
-
 import json
 from decimal import Decimal
 from functools import cached_property

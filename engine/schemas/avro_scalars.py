@@ -1,7 +1,5 @@
 """Encodes JSON values as Avro primitive and fixed types, validating their logical types."""
 
-from __future__ import annotations
-
 import json
 import math
 import struct

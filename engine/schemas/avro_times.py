@@ -1,7 +1,5 @@
 """Parses ISO 8601 text as the number that an Avro date, time or timestamp stores."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 from avro.schema import Schema

@@ -1,7 +1,5 @@
 """Converts the text of table cells to JSON, with one parser per type for Avro, Protobuf and JSON Schema."""
 
-from __future__ import annotations
-
 import ast
 import json
 import re

@@ -1,7 +1,5 @@
 """Validates JSON records against a JSON Schema."""
 
-from __future__ import annotations
-
 import json
 from functools import cached_property
 from itertools import pairwise

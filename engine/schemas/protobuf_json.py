@@ -4,8 +4,6 @@ That parser skips non-base64 characters, truncates enum numbers, reads integers 
 as doubles, and accepts ``[]`` as an empty message. All other errors are left to it.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from contextlib import suppress

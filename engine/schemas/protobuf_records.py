@@ -1,7 +1,5 @@
 """Converts records between JSON and Protobuf, including the message indexes that precede each payload."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Parses dates and times in ISO 8601, and in the variants of it that databases and spreadsheets write."""
 
-from __future__ import annotations
-
 import re
 from datetime import datetime
 from typing import NamedTuple

@@ -8,8 +8,6 @@ rpk signs with the CA while it secures a cluster; afterwards the brokers do, whi
 `cryptography` takes 170 ms to load, so it is imported inside the functions.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING, NamedTuple
 

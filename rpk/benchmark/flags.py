@@ -1,7 +1,5 @@
 """The flags that `rpk benchmark produce` and `rpk benchmark end-to-end` share, and their validation."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from typing import Annotated

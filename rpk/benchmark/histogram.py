@@ -1,7 +1,5 @@
 """Percentiles of durations in bounded memory."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from math import ceil, exp, log

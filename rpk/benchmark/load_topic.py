@@ -1,7 +1,5 @@
 """The topic of a load test: creates it, waits for its leaders, and deletes it only if this run created it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING
 

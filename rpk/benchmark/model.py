@@ -1,7 +1,5 @@
 """The parameters of a load test, and the measurements of one step."""
 
-from __future__ import annotations
-
 import struct
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Process set-up for a long test with many connections: SIGHUP handling and the limit on open files."""
 
-from __future__ import annotations
-
 import resource
 import signal
 import threading

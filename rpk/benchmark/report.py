@@ -1,7 +1,5 @@
 """Text and JSON output of a load test's plan and results, and the error with which a failed test exits."""
 
-from __future__ import annotations
-
 import json
 import os
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Chooses the rates to try in a search for the highest one that meets a latency limit."""
 
-from __future__ import annotations
-
 from math import isqrt
 
 FIRST_RATE = 1000

@@ -1,7 +1,5 @@
 """Runs a load test from the creation of its topic to the exit status."""
 
-from __future__ import annotations
-
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ At a fixed rate, record n is due n / rate seconds after the start, whatever happ
 counts from then. A stall therefore shows in every record that it delayed (no coordinated omission).
 """
 
-from __future__ import annotations
-
 import math
 import os
 import time

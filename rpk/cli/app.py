@@ -3,8 +3,6 @@
 Command tables and command modules are imported only when the command line names them.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import TYPE_CHECKING

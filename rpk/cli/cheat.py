@@ -1,7 +1,5 @@
 """`rpk cheat`: pages of worked examples."""
 
-from __future__ import annotations
-
 from importlib.resources import files
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """The help screen of a command, from its docstring, examples and typer parameters."""
 
-from __future__ import annotations
-
 import shlex
 from typing import TYPE_CHECKING, get_args
 

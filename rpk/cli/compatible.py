@@ -7,8 +7,6 @@ with 0 despite failed rows do so, commands that never prompt there do not prompt
 This module is imported only when the variable is set or a command fails.
 """
 
-from __future__ import annotations
-
 from rpk.config.run import Run
 from rpk.out.errors import ConfigError, RpkError, Unhealthy
 

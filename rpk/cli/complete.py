@@ -1,7 +1,5 @@
 """Shell completion of commands, flags, local clusters, and cached topic, group and profile names."""
 
-from __future__ import annotations
-
 import os
 
 from rpk.cli.table import GLOBAL_FLAGS, ROOT

@@ -1,7 +1,5 @@
 """`rpk __complete`: the command that a shell runs on Tab. It has a short deadline and fails silently."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument

@@ -1,7 +1,5 @@
 """Builds typer commands and options from annotated functions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from inspect import Parameter, Signature, get_annotations
 from typing import Annotated, Any, TypeVar, cast

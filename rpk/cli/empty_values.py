@@ -1,7 +1,5 @@
 """Refuses a value that is given but empty, as from an unset shell variable, in commands that make changes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """`rpk explain`: what an error code means, offline."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument

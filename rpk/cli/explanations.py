@@ -1,7 +1,5 @@
 """The data of `rpk explain`: (meaning, usual causes, next command) for each error code."""
 
-from __future__ import annotations
-
 _HEALTH = "rpk cluster health"
 _DESCRIBE = "rpk topic describe TOPIC -p"
 _GROUP = "rpk group describe GROUP"

@@ -1,7 +1,5 @@
 """Hints for command lines that use the commands, flags and formats of kcat or of Apache Kafka's console tools."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """`rpk help`: shows help for a command or a subject such as exit-codes."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument

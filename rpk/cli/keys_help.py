@@ -1,7 +1,5 @@
 """The output of `-X list` and `-X help`."""
 
-from __future__ import annotations
-
 from rpk.config.keys import KEYS
 from rpk.out.help import definitions, width
 

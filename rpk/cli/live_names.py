@@ -4,8 +4,6 @@ A stale cache is refreshed under a deadline of 300 ms; if that fails, the old na
 without resolving the settings, which would take longer than the rest of a completion.
 """
 
-from __future__ import annotations
-
 import os
 import time
 import zlib

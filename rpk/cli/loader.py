@@ -1,7 +1,5 @@
 """Lazy loading: a table entry and its module become a typer command when the command line names them."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

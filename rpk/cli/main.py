@@ -4,8 +4,6 @@ delegates the rest.
 Imports here slow down every command (docs/adr/0050-the-cli-uses-typer-rich-requests-and-kafka-python.md).
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

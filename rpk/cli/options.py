@@ -4,8 +4,6 @@ They are accepted before and after subcommands and arguments; a command that has
 its own (produce and consume: `--format`). Values go into the current run's `Options`, never to the command.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from functools import cache

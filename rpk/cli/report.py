@@ -1,7 +1,5 @@
 """Crash reports: writes an unexpected exception to a file, with secrets redacted."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -3,8 +3,6 @@
 For all other flags the last value wins, so that a script can override its own defaults.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from typer.core import TyperOption

@@ -1,7 +1,5 @@
 """Setup of the standard streams, and handling of closed streams and broken pipes."""
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress

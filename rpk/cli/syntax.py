@@ -1,7 +1,5 @@
 """An on-disk cache of each command's flags and arguments, so that completion imports neither the command nor typer."""
 
-from __future__ import annotations
-
 import marshal
 import os
 

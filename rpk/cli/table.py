@@ -3,8 +3,6 @@
 This file and what it imports is all that `rpk --help` reads.
 """
 
-from __future__ import annotations
-
 from rpk.out.commands import Command, Group, Reference
 
 GLOBAL_FLAGS: tuple[tuple[str, str], ...] = (

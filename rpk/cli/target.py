@@ -1,7 +1,5 @@
 """Names the cluster of a command whose module declares `DESTRUCTIVE`."""
 
-from __future__ import annotations
-
 from rpk.config.address_sources import Api, addresses_of
 from rpk.config.run import Run
 from rpk.out.colour import is_terminal

@@ -1,7 +1,5 @@
 """`rpk --print-tree`: a machine-readable list of all commands with their flags, defaults and examples."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from typer.core import TyperArgument, TyperOption

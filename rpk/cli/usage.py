@@ -1,7 +1,5 @@
 """Usage errors for unknown commands, unknown flags and invalid arguments, with suggestions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from difflib import get_close_matches
 

@@ -1,7 +1,5 @@
 """The version and Git revision of rpk. It reads files directly to keep `rpk --version` fast."""
 
-from __future__ import annotations
-
 from rpk import __version__
 
 

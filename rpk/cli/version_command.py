@@ -1,7 +1,5 @@
 """`rpk version`: prints the version of this rpk."""
 
-from __future__ import annotations
-
 import os
 import sys
 

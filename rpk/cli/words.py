@@ -1,7 +1,5 @@
 """Rewrites the forms of Go's pflag that typer does not parse: `--flag=true`, `-g=x`, optional values and negative numbers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Literal, NamedTuple
 

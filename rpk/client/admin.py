@@ -4,8 +4,6 @@ with connect(run) as admin:
     overview = admin.cluster.health()
 """
 
-from __future__ import annotations
-
 import time
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, TypeVar

@@ -1,7 +1,5 @@
 """Conversion of failed Admin API requests to errors that name the cause and the next step."""
 
-from __future__ import annotations
-
 import shlex
 import socket
 

@@ -1,7 +1,5 @@
 """Wrappers around `engine.security.authority`, the cluster's certificate authority (CA), that raise rpk's errors."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 

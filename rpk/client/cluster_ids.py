@@ -1,7 +1,5 @@
 """Reads the ID of a cluster through any of its APIs."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline

@@ -1,7 +1,5 @@
 """The conditions that the Admin API lists for each broker, merged into those of the cluster."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from engine.model.health_entries import CONDITION, parse_entry

@@ -1,7 +1,5 @@
 """The current and recent clients of a broker."""
 
-from __future__ import annotations
-
 from rpk.client.admin import AdminClient, Json
 from rpk.client.members import Member
 from rpk.out.errors import NotFound

@@ -1,7 +1,5 @@
 """The deadline that all requests of a command share."""
 
-from __future__ import annotations
-
 import time
 
 from rpk.out.errors import TransientError

@@ -1,7 +1,5 @@
 """Concurrent requests to several brokers, so that one that does not respond cannot use up the others' time."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable

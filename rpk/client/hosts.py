@@ -1,7 +1,5 @@
 """Grouping of brokers by host. Each shard of a host is a broker; any other broker is a host of its own."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """Replaces the optional escapes in JSON text with their characters, leaving numbers and layout unchanged."""
 
-from __future__ import annotations
-
 import json
 import re
 from functools import lru_cache

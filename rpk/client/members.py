@@ -1,7 +1,5 @@
 """Discovery of each broker's Admin API address, for routes that report only on the responding broker."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from rpk.client.admin import SILENT

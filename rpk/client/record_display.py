@@ -3,8 +3,6 @@
 It is meant for reading: unlike the JSON of `SchemaRecords.decode`, it may not encode to the same data again.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from collections import Counter

@@ -1,7 +1,5 @@
 """Conversion between JSON and records in the Schema Registry wire format (`engine.model.schema_tag`)."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Protocol

@@ -5,8 +5,6 @@ Usage:
         subjects = registry.subjects()
 """
 
-from __future__ import annotations
-
 import math
 import socket
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """ACLs for the Schema Registry and its subjects, through the Redpanda-compatible ``/security/acls`` route."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.acls import Acl

@@ -1,7 +1,5 @@
 """The condition that deployments and the Kubernetes operator wait for before they restart a host."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from rpk.client.admin import AdminClient

@@ -1,7 +1,5 @@
 """The retry loop with exponential backoff that all clients share."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable

@@ -5,8 +5,6 @@ that the override names. Cluster ids are compared, or addresses if an id cannot 
 all addresses come from one source.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary

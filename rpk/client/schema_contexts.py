@@ -4,8 +4,6 @@ A topic's context is hidden if the user may not describe its configs. An ID or s
 the result does not depend on which of the registry's contexts the topic has.
 """
 
-from __future__ import annotations
-
 from http import HTTPStatus
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Fetches a schema with its references, and makes schemas of different contexts or registries comparable."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from engine.base.nesting import parse_json

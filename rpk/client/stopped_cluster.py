@@ -5,8 +5,6 @@ without loading `rpk.container`. Nothing is sent while the process of one of its
 decides only for brokers that were left running in another PID namespace, because a copy of the cluster has the same ID.
 """
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING, NamedTuple
 from weakref import WeakSet

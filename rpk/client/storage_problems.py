@@ -1,7 +1,5 @@
 """Descriptions and suggested fixes for the tiered storage and Iceberg problems that a cluster reports."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from engine.config.storage_providers import PROVIDERS, S3

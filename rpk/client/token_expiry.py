@@ -3,8 +3,6 @@
 Expiry only explains a server's rejection. It is never checked beforehand, because servers tolerate clock skew.
 """
 
-from __future__ import annotations
-
 import time
 
 from rpk.config.settings import OAUTHBEARER, Sasl

@@ -1,7 +1,5 @@
 """The recent traffic of clients, from the table that each broker keeps."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import TYPE_CHECKING, NamedTuple
 

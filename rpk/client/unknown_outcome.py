@@ -1,7 +1,5 @@
 """Reports a change that a broker may have received, and that no broker confirmed. It can still commit later."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING

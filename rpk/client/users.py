@@ -4,8 +4,6 @@ Apache Kafka has only the latter. It receives only salted passwords, and cannot 
 has a given password.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, TypeVar
 
 from rpk.client import admin

@@ -1,7 +1,5 @@
 """Broker details from the Admin API for `rpk cluster info --detailed`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.out.sizes import human_size

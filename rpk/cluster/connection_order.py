@@ -1,7 +1,5 @@
 """The `--order-by` expressions of `rpk cluster connections list`."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from rpk.cluster.connection_rates import COUNTS, RECENT, STATISTICS, Row

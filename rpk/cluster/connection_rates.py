@@ -1,7 +1,5 @@
 """The rows of `rpk cluster connections list`: a broker's connections, joined with its traffic table."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 

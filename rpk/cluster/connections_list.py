@@ -1,7 +1,5 @@
 """`rpk cluster connections list`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Annotated
 

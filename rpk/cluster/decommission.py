@@ -1,7 +1,5 @@
 """The requests that decommission a broker or a host."""
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Finds the hosts behind Kafka metadata, in which a shard looks like any other broker."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.hosts import NO_HOSTS, Hosts

@@ -1,7 +1,5 @@
 """`rpk cluster logdirs describe`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """The broker or host that a maintenance or decommission command acts on."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from typer import Argument

@@ -5,8 +5,6 @@ profile leaves the Admin API pointing at the profile's cluster. `rpk.client.same
 addresses before use.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from rpk.config.settings import ADMIN_PORT, KAFKA_PORT, REGISTRY_PORT, Settings, is_on_this_host

@@ -1,7 +1,5 @@
 """The model of a cluster file. Its docstrings are the descriptions in the JSON Schema for editors."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, Any, Literal
 

@@ -1,7 +1,5 @@
 """Parsing of Go-style durations (`10s`, `1m30s`, `250ms`, `-1.5h`), extended with days and weeks (`2d`, `1w`)."""
 
-from __future__ import annotations
-
 import re
 
 from rpk.out.errors import UsageError

@@ -1,7 +1,5 @@
 """Parsing of network addresses: `host:port`, and the URLs of the HTTP APIs."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from rpk.out.errors import ConfigError

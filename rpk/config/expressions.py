@@ -1,7 +1,5 @@
 """Selection of names by regular expressions that must match the whole name."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

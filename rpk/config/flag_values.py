@@ -1,7 +1,5 @@
 """Parsers for typer options that hold a number of bytes, milliseconds or seconds, and also take a value with a unit."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from rpk.config.durations import parse_duration_in

@@ -1,7 +1,5 @@
 """The refusal of a future time as a position in a log, for `group seek` and `topic trim-prefix`."""
 
-from __future__ import annotations
-
 from rpk.config.moments import parse_time_prefix
 from rpk.out.errors import UsageError
 

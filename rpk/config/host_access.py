@@ -1,7 +1,5 @@
 """The CA and credentials with which root on a broker's host reaches its own cluster."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The definitions of the `-X` settings: names, types, defaults, environment variables and paths in rpk.yaml."""
 
-from __future__ import annotations
-
 
 class Key:
     """The definition of one setting.

@@ -1,7 +1,5 @@
 """Config names for shell completion, taken from the bundled engine so that no cluster is needed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 

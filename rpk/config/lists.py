@@ -1,7 +1,5 @@
 """Parsing of lists on the command line. A line break separates items, as in `"$(cat topics.txt)"`."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ The forms are 13 digits (milliseconds), 10 digits (seconds), YYYY-MM-DD (UTC), a
 zone offset, and a duration from now such as `-1h30m`.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

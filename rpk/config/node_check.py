@@ -3,8 +3,6 @@
 A file is valid if the broker accepts it once `rpk redpanda start` has added its defaults.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.out.errors import ConfigError

@@ -3,8 +3,6 @@
 This module only gets and sets values; `engine.config` interprets them. ruamel.yaml is imported lazily.
 """
 
-from __future__ import annotations
-
 import io
 import re
 from itertools import pairwise

@@ -5,8 +5,6 @@ releases kept `tls` and `sasl` next to `kafka_api`, called the mechanism `type`,
 mappings.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ Without a marker, an empty value is refused in a command that changes something,
 at line breaks.
 """
 
-from __future__ import annotations
-
 from functools import wraps
 from inspect import Signature, signature
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -1,7 +1,5 @@
 """Password generation, and reading of passwords from a file or stdin to keep them off the command line."""
 
-from __future__ import annotations
-
 from typing import TextIO
 
 from rpk.config.run import Run

@@ -4,8 +4,6 @@ The -X keys and the cluster properties declare which of them are secret. The pro
 is loaded only for a name that could be a property's.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache

@@ -5,8 +5,6 @@ flag and -X > RPK_* variables > project file > profile > rpk section of the node
 A profile that the user names outranks the project file. `rpk.config.target` has the rules that span several settings.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.config import target

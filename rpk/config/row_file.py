@@ -5,8 +5,6 @@ semicolons, quoted as in CSV, under an optional header row that names them. Empt
 skipped.
 """
 
-from __future__ import annotations
-
 import csv
 import re
 from collections.abc import Iterable, Iterator, Sequence

@@ -8,8 +8,6 @@ A layer is the settings from one source, as (description of the source, values b
 precedence. The node file is a broker's redpanda.yaml.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from typing import Any

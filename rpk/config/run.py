@@ -3,8 +3,6 @@
 `rpk.cli` fills `Options` while it parses the command line; commands call `current()`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from typing import TYPE_CHECKING

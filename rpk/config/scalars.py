@@ -1,7 +1,5 @@
 """Conversion of the scalars from `yaml_file.load` to text, booleans and integers."""
 
-from __future__ import annotations
-
 import re
 
 _BOOLEANS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}

@@ -3,8 +3,6 @@
 This module uses named tuples because every command imports it, and importing `dataclasses` costs 4 ms.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import NamedTuple, TypeVar
 

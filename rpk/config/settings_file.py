@@ -1,7 +1,5 @@
 """Writing of rpk.yaml and redpanda.yaml, which are closed to other users once they contain a secret."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from rpk.config import yaml_file

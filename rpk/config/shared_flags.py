@@ -1,7 +1,5 @@
 """Declarations of the flags that commands of several packages share."""
 
-from __future__ import annotations
-
 from typing import Annotated, TypeAlias
 
 from typer import Option

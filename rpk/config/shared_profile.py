@@ -1,7 +1,5 @@
 """A profile in one file that works on another machine: it holds the CA certificates instead of their paths."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from typing import Any

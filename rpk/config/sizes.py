@@ -1,7 +1,5 @@
 """Parsing of sizes such as `1GiB`, `500MB` and `1073741824`. `MB` and `M` are decimal, `MiB` and `Mi` binary."""
 
-from __future__ import annotations
-
 import re
 
 from rpk.out.errors import UsageError

@@ -4,8 +4,6 @@ Merging the sources key by key could combine one cluster's address with another'
 applies these rules around that merge.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 

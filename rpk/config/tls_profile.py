@@ -1,7 +1,5 @@
 """The hint for a listener that requires TLS when the current settings do not enable it."""
 
-from __future__ import annotations
-
 from rpk.config import rpk_yaml
 from rpk.out.errors import RpkError
 from rpk.out.fix import Fix, setting_fix

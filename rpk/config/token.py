@@ -1,7 +1,5 @@
 """Reads the claims of a JSON Web Token (RFC 7519) without verifying it; the broker does that."""
 
-from __future__ import annotations
-
 TOKEN_OWNER = "OWNER-OF-THE-TOKEN"
 """The placeholder for a token's user, whom only the broker can derive (oidc_principal_mapping)."""
 

@@ -1,7 +1,5 @@
 """Reads a bearer token from a file that another program renews."""
 
-from __future__ import annotations
-
 import os
 import re
 import stat

@@ -1,7 +1,5 @@
 """Parsing of topic specifications, such as `orders:12:3`, and of lists of partitions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

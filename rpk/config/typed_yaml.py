@@ -5,8 +5,6 @@ a list field, and a plain name is short for `{name: ...}`. A key without a value
 default is empty.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 `engine.config.yaml_values` has the parser. `scalars` converts the text that it keeps to the type of its key.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Console authentication, by access token or by logging in to a cluster. Use only on the event loop."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The context, parameter types and result types of console operations."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

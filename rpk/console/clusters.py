@@ -1,7 +1,5 @@
 """The clusters that a console offers, and the settings with which it acts on each."""
 
-from __future__ import annotations
-
 import io
 import os
 from collections.abc import Sequence

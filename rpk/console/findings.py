@@ -1,7 +1,5 @@
 """Findings as the console shows them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TypedDict
 

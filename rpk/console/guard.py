@@ -1,7 +1,5 @@
 """The checks and response headers that every request passes through."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

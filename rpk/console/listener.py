@@ -1,7 +1,5 @@
 """The console's listening socket, and the host names and origins that it accepts."""
 
-from __future__ import annotations
-
 import errno
 import socket
 import ssl

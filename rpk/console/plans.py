@@ -1,7 +1,5 @@
 """Plans that await confirmation, and the results of those that were applied. Event loop only."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

@@ -1,7 +1,5 @@
 """The console's HTTP API. Every request is a POST of JSON; `api/table.py` lists the operations."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """Assembles the console and serves it with uvicorn."""
 
-from __future__ import annotations
-
 import gc
 import logging
 import mimetypes

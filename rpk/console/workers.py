@@ -1,7 +1,5 @@
 """Runs blocking operations on a bounded number of threads, and streams their events."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import Counter

@@ -1,7 +1,5 @@
 """Port assignment for local brokers: the requested ports, else the defaults in steps of 1000, else free ports."""
 
-from __future__ import annotations
-
 import errno
 import random
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The process runtime: starts, monitors and stops brokers as local processes."""
 
-from __future__ import annotations
-
 import os
 import select
 import signal

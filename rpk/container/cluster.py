@@ -8,8 +8,6 @@ The file is replaced atomically as each process starts, so that the next start c
 one.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

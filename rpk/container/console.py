@@ -4,8 +4,6 @@
 <state>/container/console.log    its output, which starts with that link
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

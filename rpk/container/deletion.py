@@ -1,7 +1,5 @@
 """Deletes a local cluster's directory, except for file systems that are mounted in it."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

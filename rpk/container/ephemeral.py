@@ -1,7 +1,5 @@
 """Temporary clusters that are deleted when their creator exits, for `rpk container run` and `rpk.testing`."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Injects and lists faults on local brokers, through each broker's own Admin API."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.container import secure

@@ -1,7 +1,5 @@
 """`rpk container heal`."""
 
-from __future__ import annotations
-
 from rpk.config.run import current
 from rpk.container import faults, selection
 from rpk.container.cluster import DEFAULT_NAME, Cluster, Node

@@ -1,7 +1,5 @@
 """`rpk container list`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 

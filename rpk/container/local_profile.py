@@ -4,8 +4,6 @@ Clusters under several state directories share one rpk.yaml, so a profile's name
 records its owner under `container_cluster`, and `rpk security enable` copies that key into the `-secure` profile that it derives.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """`rpk container logs`."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Generator, Iterator

@@ -1,7 +1,5 @@
 """Compares a local cluster's file with its running brokers: their membership and their release."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 

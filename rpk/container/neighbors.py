@@ -3,8 +3,6 @@
 A stopped cluster keeps its ports: if another cluster took them, its profile would connect to the wrong brokers.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Generates a local broker's redpanda.yaml and its bootstrap cluster properties."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable
 from typing import Any

@@ -5,8 +5,6 @@ Brokers reach each other at fixed addresses in a per-cluster network, which need
 published ports. Containers are recreated at every start, since all state is in the directory.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """`rpk container purge`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 

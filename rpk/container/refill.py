@@ -4,8 +4,6 @@ The cluster's directory keeps the few files that identify each broker. With only
 logs are lost, and copies them from the others. Its ID and its ports stay the same.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Sequence

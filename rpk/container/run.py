@@ -1,7 +1,5 @@
 """`rpk container run -- CMD`."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """The runtimes that can run local brokers, selected by `--runtime`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.container.brokers import START_S, ProcessRuntime

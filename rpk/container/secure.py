@@ -5,8 +5,6 @@ authentication.
 with the profile that command wrote.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from typing import TYPE_CHECKING

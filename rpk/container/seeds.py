@@ -5,8 +5,6 @@ It is more lenient than `apply`: it generates missing passwords, grants full acc
 keeps existing passwords and replication factors, and only warns if a partition count would have to shrink.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -1,7 +1,5 @@
 """Selects the local cluster and the brokers that a command applies to, and runs an action on each broker."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 from typer import Argument, Option

@@ -1,7 +1,5 @@
 """`rpk container start`."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The output of a successful `rpk container start`."""
 
-from __future__ import annotations
-
 from rpk.config.resolve import resolve
 from rpk.config.run import Options, Run
 from rpk.container import console as consoles

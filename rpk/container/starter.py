@@ -4,8 +4,6 @@ Validating settings and writing node files imports `engine`, which in the user's
 own modules.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

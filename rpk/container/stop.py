@@ -1,7 +1,5 @@
 """`rpk container stop`."""
 
-from __future__ import annotations
-
 from rpk.config.run import current
 from rpk.container import cluster as clusters
 from rpk.container import console, selection

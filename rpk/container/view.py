@@ -1,7 +1,5 @@
 """The broker table that `rpk container start` and `status` print."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from rpk.client.cluster_ids import reports_id, with_addresses

@@ -4,8 +4,6 @@ The watchdog blocks on a pipe until the last writer closes it, which also happen
 the brokers and deletes the directory. It runs in its own session, so Ctrl-C does not reach it.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 

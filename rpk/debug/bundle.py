@@ -1,7 +1,5 @@
 """`rpk debug bundle`."""
 
-from __future__ import annotations
-
 import json
 import os
 import stat

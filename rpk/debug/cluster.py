@@ -1,7 +1,5 @@
 """Cluster data for a debug bundle: Admin API reports, and topics and groups from the Kafka API."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, TypeVar
 
 from rpk.client.kafka.configs import BROKER, TOPIC

@@ -1,7 +1,5 @@
 """Host data for a debug bundle: /proc files, logs and the output of diagnostic programs."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

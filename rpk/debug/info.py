@@ -1,7 +1,5 @@
 """`rpk debug info`, which sent telemetry in early releases of Redpanda's rpk and does nothing in later ones."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Option

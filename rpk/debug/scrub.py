@@ -1,7 +1,5 @@
 """Redaction of secrets in a debug bundle, by key name, by pattern and by known value."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

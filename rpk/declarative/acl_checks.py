@@ -1,7 +1,5 @@
 """Checks the user names, principals and hosts of a cluster file, which no cluster validates without creating them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from engine.security.roles import principal_error

@@ -1,7 +1,5 @@
 """`rpk cluster apply`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from dataclasses import replace

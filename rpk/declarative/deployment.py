@@ -3,8 +3,6 @@
 It never removes a host, replaces a disk or changes an address.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

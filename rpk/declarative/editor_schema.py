@@ -1,7 +1,5 @@
 """`rpk generate cluster-file-schema`."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

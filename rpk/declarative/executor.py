@@ -1,7 +1,5 @@
 """Executes the steps of a plan, or has the cluster validate them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby

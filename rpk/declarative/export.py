@@ -1,7 +1,5 @@
 """`rpk cluster export`."""
 
-from __future__ import annotations
-
 import os
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """The limits that the agent and the Kubernetes operator share, because nobody reviews their plans."""
 
-from __future__ import annotations
-
 from engine.model.topic_name import SYSTEM_TOPICS
 from rpk.declarative.source import Source
 from rpk.declarative.steps import Refusal

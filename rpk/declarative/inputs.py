@@ -1,7 +1,5 @@
 """Reads the secrets and files that a cluster file names."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The limits of a cluster file, which are checked before it is parsed and its ACL entries are expanded."""
 
-from __future__ import annotations
-
 from rpk.config.typed_yaml import Document
 from rpk.out.errors import ConfigError, NotFound, OperationFailed
 from rpk.system import files

@@ -1,7 +1,5 @@
 """Refuses a plan after which its caller could not log in, or could no longer manage ACLs. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Merges several cluster files, or those of a directory, into one source."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator, Mapping, Sequence

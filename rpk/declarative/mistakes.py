@@ -1,7 +1,5 @@
 """Warnings about planned changes that are valid, but probably not what was intended. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from rpk.client.kafka.acls import Acl

@@ -1,7 +1,5 @@
 """Reads the parts of a cluster's state that a cluster file or an export needs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice

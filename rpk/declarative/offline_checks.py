@@ -3,8 +3,6 @@
 Another engine may know more names and principals, so those are doubts instead of errors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from difflib import get_close_matches

@@ -1,7 +1,5 @@
 """Finds what a cluster file cannot reproduce, so that an export can list it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from engine.config.url_credentials import is_masked, mask_setting

@@ -1,7 +1,5 @@
 """Finds the replicas that are outside a topic's declared `placement.racks`, and adds them to a plan as drift."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from rpk.client.kafka import client as kafka

@@ -1,7 +1,5 @@
 """`rpk cluster plan`."""
 
-from __future__ import annotations
-
 import shlex
 from typing import TYPE_CHECKING, Annotated, TypeAlias
 

@@ -1,7 +1,5 @@
 """Compares a file with a cluster, and returns the plan. Pure."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Fetches the release that a cluster file names, and keeps it by its checksum."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from contextlib import closing

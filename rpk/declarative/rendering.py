@@ -1,7 +1,5 @@
 """Writes objects as a cluster file: for an export, and to revert a plan. No secret is ever written. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

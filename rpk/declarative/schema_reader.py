@@ -1,7 +1,5 @@
 """Reads subjects and global settings from a Schema Registry, and finds declared IDs that are taken."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from typing import Any

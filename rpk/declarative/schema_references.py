@@ -1,7 +1,5 @@
 """Checks the planned steps for subjects against the references between schemas. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from rpk.declarative.state import Observed, Schema, Subject

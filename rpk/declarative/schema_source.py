@@ -1,7 +1,5 @@
 """Validates the registry settings and the version numbers that a cluster file declares. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Plans the changes to subjects and to the registry's global settings. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from rpk.declarative.schema_references import referenced_deletions, unpinned_targets, with_lasting_targets

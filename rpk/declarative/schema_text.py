@@ -1,7 +1,5 @@
 """Compares the texts of schemas, ignoring their formatting. Pure."""
 
-from __future__ import annotations
-
 import difflib
 import json
 import re

@@ -1,7 +1,5 @@
 """Executes or validates the steps for subjects and for the registry's global settings."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Plans a file against a cluster, applies the plan, and verifies the result. Prints nothing."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterable, Sequence

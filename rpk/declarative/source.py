@@ -1,7 +1,5 @@
 """Turns a cluster file into the desired state, and remembers the line of each object."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterator, Mapping

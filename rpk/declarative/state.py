@@ -1,7 +1,5 @@
 """The observed state of a cluster and the desired state of a cluster file, in one data model. Pure."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A plan: the steps that make a cluster match a file, in the order in which they run. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Subject names with a context, such as `:.staging:orders-value`. Each context has its own schema IDs. Pure."""
 
-from __future__ import annotations
-
 import re
 
 _CONTEXT = re.compile(r":\.[^:]*:")

@@ -1,7 +1,5 @@
 """The steps for topics. A topic is never recreated. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from decimal import Decimal, InvalidOperation
 

@@ -1,7 +1,5 @@
 """`rpk cluster validate`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from rpk.config.run import current

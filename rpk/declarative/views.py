@@ -1,7 +1,5 @@
 """A plan as JSON and as a table, and the flags that `plan` and `apply` share."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Annotated, Any, TypeAlias

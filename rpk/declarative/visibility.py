@@ -4,8 +4,6 @@ A request by name is refused even if the object does not exist. Requesting one n
 therefore covers all names, without knowing the caller's principal, roles or superuser status.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from engine.model.topic_name import topic_name_error

@@ -1,7 +1,5 @@
 """The secrets that a long-running reconciler has set, so that it does not set them again in every round."""
 
-from __future__ import annotations
-
 from rpk.declarative.state import Desired
 from rpk.declarative.steps import Step
 

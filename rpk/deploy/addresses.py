@@ -1,7 +1,5 @@
 """Chooses each host's address for brokers and its address for clients. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """`rpk cluster bootstrap`: deploy a cluster, add hosts to it, or replace brokers whose data was erased."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Finds all hosts of a cluster that may be down, or partly removed already."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 

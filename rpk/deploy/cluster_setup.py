@@ -1,7 +1,5 @@
 """The steps of `rpk cluster bootstrap` that use the cluster's APIs rather than a host's shell."""
 
-from __future__ import annotations
-
 import copy
 import subprocess
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Rejects the redpanda.yaml files with which a cluster cannot form, before any host is changed. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rpk.config.node_check import first_problem

@@ -1,7 +1,5 @@
 """Executes the plan of a deployment in stages."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Sequence
 from contextlib import suppress

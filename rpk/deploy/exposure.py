@@ -1,7 +1,5 @@
 """Tells which ports a deployment opens on a host's public interface, and which it leaves private. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The commands that open ports in the firewall that a host runs. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

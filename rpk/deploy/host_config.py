@@ -1,7 +1,5 @@
 """The redpanda.yaml of a host that is not yet a member: its own keys, and a default for each absent one. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

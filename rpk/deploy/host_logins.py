@@ -3,8 +3,6 @@
 Root already controls the cluster through the data directory. A user per host can be revoked when that host leaves.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Sequence

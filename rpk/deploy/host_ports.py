@@ -1,7 +1,5 @@
 """The ports that a host of a deployment listens on. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The scripts that configure, tune, start and remove the broker on one host."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

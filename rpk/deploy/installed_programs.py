@@ -1,7 +1,5 @@
 """Deletes the programs that deployments have installed on a host."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 

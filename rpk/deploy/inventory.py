@@ -10,8 +10,6 @@ names: the cluster itself lists its hosts. `remove-host --all` stops the cluster
 and `removed` is set once that holds for all.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Mapping, Sequence

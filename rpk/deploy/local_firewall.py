@@ -1,7 +1,5 @@
 """Reads the firewall of the host that runs the command. No connection can test it: they all use loopback."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """The security defaults that an upgrade applies to a cluster of an earlier release, and who they would lock out."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple

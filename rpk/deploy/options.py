@@ -1,7 +1,5 @@
 """The choices of a deployment, from flags or from a cluster file."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Compiles a checkout again before it is deployed, if its compiled modules no longer match their sources."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

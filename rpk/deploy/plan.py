@@ -1,7 +1,5 @@
 """Decides what `rpk cluster bootstrap` does with each host. Pure."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ The hosts have no rpk yet. systemd-socket-activate(1) holds their ports open dur
 firewall that rejects connections from a port with no listener.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import socket

@@ -4,8 +4,6 @@ pam_faillock locks an account after three failures. A typed password therefore c
 each host is offered at most one password that was typed for another.
 """
 
-from __future__ import annotations
-
 import getpass
 import os
 import select

@@ -1,7 +1,5 @@
 """Checks the route to the Admin API through this machine's HTTP proxy, which the later steps take too."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 from rpk.client.deadline import Deadline

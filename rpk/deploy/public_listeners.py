@@ -4,8 +4,6 @@ Each client API gets a listener on that address, and keeps the private one under
 listener stays unnamed, because Kafka clients are sent to the listener of the same name on every other host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from rpk.config.node_check import WILDCARD_ADDRESSES, mappings

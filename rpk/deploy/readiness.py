@@ -1,7 +1,5 @@
 """The checks behind "The cluster is ready"."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import closing
 

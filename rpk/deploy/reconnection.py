@@ -1,7 +1,5 @@
 """Steps on a host that continue after a lost SSH connection."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TypeVar
 

@@ -1,7 +1,5 @@
 """Which of this machine's recorded clusters the settings name, and the commands that finish a removal."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Collection, Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The release of rpk that a deployment installs: the executable or .deb of `make dist`, or this pip installation."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

@@ -1,7 +1,5 @@
 """`rpk cluster remove-host --all`: undoes the deployment of a whole cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """`rpk cluster remove-host`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Annotated

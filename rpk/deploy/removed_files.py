@@ -1,7 +1,5 @@
 """The files that a removal deletes outside the data directory, and the mounts that it keeps inside it."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The output of `rpk cluster bootstrap`: its plan and its result."""
 
-from __future__ import annotations
-
 from rpk.client.failover import JAVA_FAILOVER, LIBRDKAFKA_FAILOVER
 from rpk.config.endpoints import join_host_port
 from rpk.config.run import Run

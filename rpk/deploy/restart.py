@@ -1,7 +1,5 @@
 """`rpk cluster restart`: rolling restart of the brokers' services."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Applies the brokers' restart probes to the hosts of a deployment."""
 
-from __future__ import annotations
-
 from rpk.client import admin
 from rpk.client.members import Member, call_members, members
 from rpk.client.restart_probes import sync_delay

@@ -1,7 +1,5 @@
 """What the commands for a running cluster share: finding its hosts, and restarting them one at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Annotated, TypeAlias

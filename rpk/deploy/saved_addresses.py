@@ -1,7 +1,5 @@
 """Keeps this machine's profile and security journal up to date when hosts join, move or leave."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Inspection of the hosts of a deployment."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import socket

@@ -1,7 +1,5 @@
 """Progress and timing of the stages of a deployment."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import TypeVar

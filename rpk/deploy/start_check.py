@@ -1,7 +1,5 @@
 """Checks that a running broker could start again, before a command stops it."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """`rpk cluster upgrade`: rolling upgrade of the brokers' services."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

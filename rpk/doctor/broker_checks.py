@@ -1,7 +1,5 @@
 """Findings about brokers that are down or do not respond: one for each cause, whichever addresses show it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 

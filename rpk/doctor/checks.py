@@ -1,7 +1,5 @@
 """Diagnose a cluster and return findings. Nothing here prints or depends on the command line."""
 
-from __future__ import annotations
-
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, NamedTuple

@@ -1,7 +1,5 @@
 """Runs the checks that look at a cluster as its clients do."""
 
-from __future__ import annotations
-
 import time
 from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ that commits infrequently. A consumer is therefore suspected only if its pending
 usual commit intervals.
 """
 
-from __future__ import annotations
-
 import time
 from functools import cache, partial
 from shlex import quote

@@ -1,7 +1,5 @@
 """Cluster history for `rpk doctor --since`: ended conditions, outages, changes and deletions."""
 
-from __future__ import annotations
-
 import math
 import time
 from shlex import quote

@@ -1,7 +1,5 @@
 """Checks of the Schema Registry at its configured addresses, and of the HTTP Proxy of a local cluster."""
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING
 

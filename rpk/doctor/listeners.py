@@ -1,7 +1,5 @@
 """Checks of the brokers' advertised Kafka addresses: whether each responds, and as which broker."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple

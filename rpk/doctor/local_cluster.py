@@ -1,7 +1,5 @@
 """The `rpk container` cluster that the settings refer to, and the state of its brokers' processes."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Mapping, Sequence

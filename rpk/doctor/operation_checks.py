@@ -1,7 +1,5 @@
 """Checks through the Admin API for operations that were started and not finished."""
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Concurrent first requests to every seed and Admin API address, so that silent brokers cost one timeout."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor

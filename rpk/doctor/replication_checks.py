@@ -1,7 +1,5 @@
 """Replication checks through the Kafka API, for clusters without a reachable Admin API, such as Apache Kafka."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.cluster.health.causes import FAILED_SEED, LEADERLESS

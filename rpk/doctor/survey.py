@@ -1,7 +1,5 @@
 """The cluster as the client-side checks see it, what they had to leave out, and their shared wording."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, TypeVar
 
 from rpk.client.kafka.configs import TOPIC

@@ -1,7 +1,5 @@
 """Checks of `rpk doctor --topic`: existence, permissions and leaders."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.errors import (

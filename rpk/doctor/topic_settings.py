@@ -1,7 +1,5 @@
 """Rules for topic settings and replica placements that cannot work as intended. Pure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ Each broker's row is judged alone, so that the size of a cluster does not turn r
 No remedy is a quota, since doctor would then report that the client is throttled.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.traffic import by_client, costliest_api, per_second

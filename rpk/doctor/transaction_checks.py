@@ -1,7 +1,5 @@
 """Checks for long-running and hanging transactions, which hold back the last stable offset."""
 
-from __future__ import annotations
-
 import time
 from shlex import quote
 from typing import TYPE_CHECKING

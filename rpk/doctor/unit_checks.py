@@ -1,7 +1,5 @@
 """Checks the systemd units that rpk installed on this host."""
 
-from __future__ import annotations
-
 import os
 
 from rpk.cluster.health.finding import WARNING, Finding

@@ -1,7 +1,5 @@
 """`rpk generate alert-rules`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Option

@@ -1,7 +1,5 @@
 """The Prometheus alerting rules. `docs/alerts.md` has a runbook section for each."""
 
-from __future__ import annotations
-
 import json
 from typing import NamedTuple
 

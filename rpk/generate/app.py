@@ -1,7 +1,5 @@
 """`rpk generate app`."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -2,8 +2,6 @@
 separate file.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

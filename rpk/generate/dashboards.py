@@ -1,7 +1,5 @@
 """Definitions of the Grafana dashboards, and their conversion to Grafana's JSON model."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

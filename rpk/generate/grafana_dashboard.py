@@ -1,7 +1,5 @@
 """`rpk generate grafana-dashboard`."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any
 
 from typer import Option

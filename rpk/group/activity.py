@@ -3,8 +3,6 @@
 Unlike the Admin API, that works with Apache Kafka and with every release of the bundled broker.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The diagnosis of one group, as `rpk group why` and the console report it. Prints nothing."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, NamedTuple
 

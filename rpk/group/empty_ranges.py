@@ -2,8 +2,6 @@
 not commit past them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The changelog topics of Faust applications, which subscribe to them but never commit their offsets."""
 
-from __future__ import annotations
-
 import zlib
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The samples of a consumer group, and the measurements that follow from them. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from itertools import pairwise
 from typing import TYPE_CHECKING, NamedTuple

@@ -1,7 +1,5 @@
 """Computation of a group's lag per partition, from its committed offsets and the log end offsets."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.group_topics import topics_read

@@ -4,8 +4,6 @@ Samples show what a group does, but seldom why. Where the brokers have recorded 
 Each command maps a `Kind` to its own identifier and severity. This module does no I/O.
 """
 
-from __future__ import annotations
-
 import time
 from enum import Enum, auto
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Classifies each partition's lag by its age and trend, for `rpk group why`, `rpk doctor` and the console. Pure."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 

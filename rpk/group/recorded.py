@@ -1,7 +1,5 @@
 """Reads each group's conditions, such as refused joins or commits, from the Admin API's response."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.conditions import dated_summary, merge

@@ -1,7 +1,5 @@
 """Samples consumer groups for `rpk group why`, `rpk doctor` and the console. The rules are in `lag_causes`."""
 
-from __future__ import annotations
-
 import time
 from itertools import pairwise
 from typing import TYPE_CHECKING

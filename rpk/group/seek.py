@@ -1,7 +1,5 @@
 """`rpk group seek`."""
 
-from __future__ import annotations
-
 import re
 import time
 from typing import TYPE_CHECKING, Annotated

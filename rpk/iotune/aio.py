@@ -3,8 +3,6 @@
 One thread keeps `depth` requests in flight, so that the disk and not Python sets the pace.
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import mmap

@@ -1,7 +1,5 @@
 """The built-in disk benchmark, which uses direct I/O on an unnamed temporary file."""
 
-from __future__ import annotations
-
 import mmap
 import os
 import random

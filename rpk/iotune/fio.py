@@ -1,7 +1,5 @@
 """The disk benchmark that uses fio, which can saturate the fastest disks."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

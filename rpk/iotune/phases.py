@@ -1,7 +1,5 @@
 """The benchmark's phases, their durations, and the statistics of their samples."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from statistics import mean, median, pstdev

@@ -1,7 +1,5 @@
 """Finds the mounts to benchmark and the properties of their disks."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

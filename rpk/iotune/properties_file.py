@@ -1,7 +1,5 @@
 """The I/O properties file: a list of disks by mountpoint, as Seastar reads it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.config import yaml_file

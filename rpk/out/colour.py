@@ -1,7 +1,5 @@
 """Terminal detection, terminal width and ANSI colours."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import TextIO

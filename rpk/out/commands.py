@@ -4,8 +4,6 @@ Every command package has a `commands.py` with one `Group` of these. It imports 
 and completion fast.
 """
 
-from __future__ import annotations
-
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence

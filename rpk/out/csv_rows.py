@@ -1,7 +1,5 @@
 """`--format csv`: flattens a command's output to one table, escaping cells that a spreadsheet would run as formulas."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """Escaping of control characters, so that untrusted text cannot control the terminal."""
 
-from __future__ import annotations
-
 _ESCAPES = {code: f"\\x{code:02x}" for code in (*range(0x20), *range(0x7F, 0xA0))}
 _ESCAPES.update({0x07: "\\a", 0x08: "\\b", 0x09: "\\t", 0x0A: "\\n", 0x0D: "\\r"})
 # Directional controls reorder what a reader sees (CVE-2021-42574); separators break lines.

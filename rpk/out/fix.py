@@ -1,7 +1,5 @@
 """Advice whose parts a terminal, the console and `rpk doctor --fix` use differently."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

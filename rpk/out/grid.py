@@ -4,8 +4,6 @@ rich measures the cells. Its `Table` is not used: it folds or cuts a word that i
 slow for tens of thousands of rows.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import accumulate, count, product, zip_longest

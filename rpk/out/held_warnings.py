@@ -1,7 +1,5 @@
 """Defers warnings under `--format json`, so that the stderr of a failed command is one JSON object."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Callable

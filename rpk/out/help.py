@@ -1,7 +1,5 @@
 """Rendering of help screens, wrapped to the terminal's width."""
 
-from __future__ import annotations
-
 import os
 
 TYPE_CHECKING = False

@@ -1,7 +1,5 @@
 """The status line that rich redraws on a terminal while a command runs. Imported only when it is shown."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import timedelta

@@ -3,8 +3,6 @@
 Advice passes through plain strings, JSON and the output of rpk on other hosts, which lose an author's marks.
 """
 
-from __future__ import annotations
-
 PROGRAMS = (
     "apt", "apt-get", "cargo", "cat", "chgrp", "chmod", "chown", "chronyc", "curl", "df", "dmesg", "dnf",
     "docker", "dpkg", "echo", "ethtool", "firewall-cmd", "git", "groupadd", "grubby", "head", "helm", "iconv",

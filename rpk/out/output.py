@@ -4,8 +4,6 @@ A command passes its data together with the views that render it as text, and `-
 printed. Only data goes to stdout; notices, warnings and errors go to stderr.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Shows long text in the user's pager when stdout is a terminal."""
 
-from __future__ import annotations
-
 import os
 
 from rpk.out.colour import is_terminal

@@ -1,7 +1,5 @@
 """Progress reporting: a live status line on a terminal, otherwise one plain line every five seconds."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Loaded only when a terminal is written to. Text is never parsed as markup.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from rich.style import Style

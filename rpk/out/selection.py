@@ -1,7 +1,5 @@
 """Makes the commands in advice select the cluster that the advice is about."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -1,7 +1,5 @@
 """Human-readable byte counts."""
 
-from __future__ import annotations
-
 _UNITS = ("B", "KiB", "MiB", "GiB", "TiB", "PiB")
 
 

@@ -5,8 +5,6 @@ least six wide including padding, the last cell is unpadded, a missing value is 
 2]`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from rpk.out.escape import one_line

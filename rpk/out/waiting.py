@@ -5,8 +5,6 @@ A timer thread starts the indicator, because the waiting thread may block in C. 
 count as one.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

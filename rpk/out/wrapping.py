@@ -1,7 +1,5 @@
 """Breaks text between words, measured in terminal cells. A word wider than the line stays whole."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """`rpk profile clear`."""
 
-from __future__ import annotations
-
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
 from rpk.profile.store import open_file

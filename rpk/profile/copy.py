@@ -1,7 +1,5 @@
 """`rpk profile copy`."""
 
-from __future__ import annotations
-
 import copy
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """`rpk profile create`."""
 
-from __future__ import annotations
-
 import copy
 import os
 from typing import Annotated, Any

@@ -1,7 +1,5 @@
 """`rpk profile edit`."""
 
-from __future__ import annotations
-
 from rpk.config import rpk_yaml
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS

@@ -1,7 +1,5 @@
 """Editing of a profile or the globals as YAML in the user's editor."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """`rpk profile list`."""
 
-from __future__ import annotations
-
 from rpk.config.run import current
 from rpk.out.tables import Column
 from rpk.profile.store import open_file

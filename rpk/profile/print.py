@@ -1,7 +1,5 @@
 """`rpk profile print`."""
 
-from __future__ import annotations
-
 from rpk.config import yaml_file
 from rpk.config.redact import without_secrets
 from rpk.config.run import current

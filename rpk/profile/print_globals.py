@@ -1,7 +1,5 @@
 """`rpk profile print-globals`."""
 
-from __future__ import annotations
-
 from rpk.config import yaml_file
 from rpk.config.keys import KEYS
 from rpk.config.run import current

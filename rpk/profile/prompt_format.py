@@ -1,7 +1,5 @@
 """The format of shell prompts: style names and quoted text, such as `bold, bg-red "[%n]"`."""
 
-from __future__ import annotations
-
 from rpk.out.errors import UsageError
 
 _COLOURS = ("black", "red", "green", "yellow", "blue", "magenta", "cyan", "white")

@@ -1,7 +1,5 @@
 """Helpers shared by the profile commands to open rpk.yaml, and to find, select and modify profiles."""
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, Any, TypeAlias
 

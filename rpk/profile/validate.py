@@ -1,7 +1,5 @@
 """`rpk profile validate`."""
 
-from __future__ import annotations
-
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.client import KafkaClient
 from rpk.client.stopped_cluster import check_profile

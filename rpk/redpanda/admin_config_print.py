@@ -1,7 +1,5 @@
 """`rpk redpanda admin config print`."""
 
-from __future__ import annotations
-
 import json
 
 from rpk.config.run import current

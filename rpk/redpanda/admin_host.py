@@ -1,7 +1,5 @@
 """`--host`: the Admin API of one broker, by its address or its index in `admin.hosts`."""
 
-from __future__ import annotations
-
 from typing import Annotated, TypeAlias
 
 from typer import Option

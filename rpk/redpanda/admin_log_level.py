@@ -1,7 +1,5 @@
 """`rpk redpanda admin config log-level set`."""
 
-from __future__ import annotations
-
 from rpk.client.members import Member
 from rpk.cluster.loggers import set as loggers_set
 from rpk.config.run import current

@@ -1,7 +1,5 @@
 """`rpk redpanda admin brokers decommission`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Option

@@ -1,7 +1,5 @@
 """`rpk redpanda admin brokers list`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """`rpk redpanda admin brokers recommission`."""
 
-from __future__ import annotations
-
 from rpk.client import admin
 from rpk.cluster.decommission import set_decommission
 from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, find_target, remaining_shards

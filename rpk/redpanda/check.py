@@ -1,7 +1,5 @@
 """`rpk redpanda check`."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from typing import TYPE_CHECKING, Annotated

@@ -1,7 +1,5 @@
 """`rpk redpanda config bootstrap`."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import socket

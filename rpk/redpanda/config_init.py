@@ -1,7 +1,5 @@
 """`rpk redpanda config init`."""
 
-from __future__ import annotations
-
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
 

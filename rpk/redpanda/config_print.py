@@ -1,7 +1,5 @@
 """`rpk redpanda config print`."""
 
-from __future__ import annotations
-
 import os
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """`rpk redpanda config set`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Warns when an edit of redpanda.yaml does not reach the copy from which root tunes at boot."""
 
-from __future__ import annotations
-
 import glob
 import os
 

@@ -5,8 +5,6 @@ container's own address, so the broker listens on all interfaces and relies on t
 isolation.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

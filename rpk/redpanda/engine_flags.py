@@ -1,7 +1,5 @@
 """The engine flags that `rpk redpanda start` passes through to the broker."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from rpk.config.keys import suggestion

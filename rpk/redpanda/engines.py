@@ -1,7 +1,5 @@
 """The command line of each engine: the bundled one, and an installed Redpanda."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Parsing of listener flags: comma-separated `[name://]host[:port][|authentication]`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Decides whether the user chose to serve other hosts without a login."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from ipaddress import ip_address

@@ -1,7 +1,5 @@
 """Host preparation before a broker starts: checks, tuning, and applying the tuned CPU set and latency limit."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from dataclasses import dataclass, replace

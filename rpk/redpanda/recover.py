@@ -1,7 +1,5 @@
 """`rpk redpanda recover`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from typing import Annotated, Any

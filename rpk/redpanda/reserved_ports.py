@@ -1,7 +1,5 @@
 """Keeps the kernel from assigning the broker's RPC ports, which are in its ephemeral range, to outgoing connections."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Set
 from pathlib import Path

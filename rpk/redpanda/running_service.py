@@ -1,7 +1,5 @@
 """Observes the broker's service, and runs a command as systemd would run the broker."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import tempfile

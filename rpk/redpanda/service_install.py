@@ -1,7 +1,5 @@
 """`rpk redpanda service install`."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Set

@@ -1,7 +1,5 @@
 """`rpk redpanda service remove`."""
 
-from __future__ import annotations
-
 from rpk.config.run import current
 from rpk.out.errors import OperationFailed
 from rpk.out.output import DONE_FIELDS

@@ -1,7 +1,5 @@
 """`rpk redpanda service status`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

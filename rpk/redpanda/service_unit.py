@@ -1,7 +1,5 @@
 """Generates the broker's systemd unit; see systemd.service(5)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rpk.system.accounts import group_setting

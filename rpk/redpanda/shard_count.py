@@ -1,7 +1,5 @@
 """The number of shards for a production host: `rpk redpanda mode production --smp auto|N`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """`rpk redpanda start`."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

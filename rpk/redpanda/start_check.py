@@ -1,7 +1,5 @@
 """Extends `rpk redpanda start --dry-run` by the broker's own checks, for the commands that restart a host."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """`rpk redpanda stop`."""
 
-from __future__ import annotations
-
 import os
 import signal
 from typing import Annotated

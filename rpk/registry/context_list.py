@@ -1,7 +1,5 @@
 """`rpk registry context list`."""
 
-from __future__ import annotations
-
 from rpk.client.registry import connect
 from rpk.config.run import current
 from rpk.out.tables import Column, Table

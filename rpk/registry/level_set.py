@@ -1,7 +1,5 @@
 """`rpk registry compatibility-level set`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument, Option

@@ -1,7 +1,5 @@
 """Schemas as rows of a table."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from rpk.out.tables import Column

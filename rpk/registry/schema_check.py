@@ -1,7 +1,5 @@
 """`rpk registry schema check`."""
 
-from __future__ import annotations
-
 import os
 from typing import Annotated, Any
 

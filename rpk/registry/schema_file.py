@@ -1,7 +1,5 @@
 """Reading of schema files, with their type and references from the command line."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import Annotated, Any, TypeAlias

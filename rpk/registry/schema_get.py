@@ -1,7 +1,5 @@
 """`rpk registry schema get`."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any
 
 from typer import Argument, Option

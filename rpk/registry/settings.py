@@ -1,7 +1,5 @@
 """Shared code of the commands for compatibility levels and modes, which are set per subject or globally."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Annotated, TypeAlias
 

@@ -1,7 +1,5 @@
 """`rpk security acl create`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """`rpk security acl delete`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Option

@@ -1,7 +1,5 @@
 """`rpk security acl explain`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument, Option

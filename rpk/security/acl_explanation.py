@@ -1,7 +1,5 @@
 """Why an operation is allowed or denied, and how to grant it. Prints nothing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from engine.security.acls import normalize_host

@@ -1,7 +1,5 @@
 """`rpk security acl list`."""
 
-from __future__ import annotations
-
 from itertools import product
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """The flags that select ACLs, their expansion to ACLs or filters, and the formatting of ACLs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import product
 from typing import TYPE_CHECKING, Annotated, TypeAlias

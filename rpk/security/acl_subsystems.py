@@ -1,7 +1,5 @@
 """Routing of each ACL or filter to the Kafka API or the Schema Registry."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from functools import cached_property
 from typing import TYPE_CHECKING, Literal

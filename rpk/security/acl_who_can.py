@@ -1,7 +1,5 @@
 """`rpk security acl who-can`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument

@@ -1,7 +1,5 @@
 """The addresses at which other machines reach the cluster of the broker on this host."""
 
-from __future__ import annotations
-
 from rpk.client import admin
 from rpk.config.endpoints import join_host_port
 from rpk.config.node_check import WILDCARD_ADDRESSES, entries

@@ -1,7 +1,5 @@
 """Formatting of certificate expiry dates."""
 
-from __future__ import annotations
-
 import time
 
 from rpk.client.admin import Json

@@ -1,7 +1,5 @@
 """`rpk security disable`."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Annotated
 

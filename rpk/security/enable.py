@@ -1,7 +1,5 @@
 """`rpk security enable`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Annotated
 

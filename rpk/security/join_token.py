@@ -1,7 +1,5 @@
 """`rpk security join-token`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Annotated

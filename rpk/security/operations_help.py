@@ -1,7 +1,5 @@
 """`rpk security acl --help-operations`: the ACL operations that common tasks need."""
 
-from __future__ import annotations
-
 from rpk.out.output import Output
 from rpk.out.tables import Column
 

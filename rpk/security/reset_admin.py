@@ -1,7 +1,5 @@
 """`rpk security reset-admin`."""
 
-from __future__ import annotations
-
 import os
 from typing import Annotated
 

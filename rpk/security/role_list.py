@@ -1,7 +1,5 @@
 """`rpk security role list`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Option

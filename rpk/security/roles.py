@@ -1,7 +1,5 @@
 """Helpers shared by the `rpk security role` commands."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client import admin

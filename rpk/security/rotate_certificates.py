@@ -1,7 +1,5 @@
 """`rpk security rotate certificates`."""
 
-from __future__ import annotations
-
 from rpk.config.run import current
 from rpk.out.errors import NotFound, OperationFailed, RpkError
 from rpk.out.output import ItemResult

@@ -1,7 +1,5 @@
 """`rpk security rotate password`."""
 
-from __future__ import annotations
-
 from rpk.client.users import MECHANISMS, add_credential, remove_credential
 from rpk.config.passwords import new_password
 from rpk.config.run import current

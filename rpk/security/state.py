@@ -1,7 +1,5 @@
 """A cluster's current security state, from its properties and from each broker's listeners and clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`rpk security status`."""
 
-from __future__ import annotations
-
 from rpk.client import admin
 from rpk.client.connected import Row
 from rpk.client.members import name_broker

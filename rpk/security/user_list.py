@@ -1,7 +1,5 @@
 """`rpk security user list`."""
 
-from __future__ import annotations
-
 from rpk.client.users import Users
 from rpk.config.run import current
 from rpk.out.tables import Column, Table

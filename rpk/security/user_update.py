@@ -1,7 +1,5 @@
 """`rpk security user update`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument, Option

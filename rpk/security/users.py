@@ -1,7 +1,5 @@
 """Helpers shared by the `rpk security user` commands."""
 
-from __future__ import annotations
-
 from rpk.client.users import MECHANISMS
 from rpk.out.errors import UsageError
 

@@ -1,7 +1,5 @@
 """Creates the service's system user and grants it access to its files. Requires root."""
 
-from __future__ import annotations
-
 import contextlib
 import grp
 import os

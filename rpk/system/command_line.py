@@ -1,7 +1,5 @@
 """Hides arguments from this process's command line in `ps` and /proc. It has no effect outside Linux."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Finds the address at which other hosts most likely reach this one."""
 
-from __future__ import annotations
-
 import socket
 
 from rpk.out.errors import UsageError

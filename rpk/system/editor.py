@@ -1,7 +1,5 @@
 """Editing of text in the user's editor."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

@@ -3,8 +3,6 @@
 Layouts from include/uapi/linux/ethtool.h; numbers are in host byte order.
 """
 
-from __future__ import annotations
-
 import contextlib
 import struct
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The advice for a missing extra, with its install command marked so that it can be pasted."""
 
-from __future__ import annotations
-
 from engine.config.extras import how_to_install, install_command
 from rpk.out.fix import Fix
 

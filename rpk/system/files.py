@@ -1,7 +1,5 @@
 """Reading of text files in any Unicode encoding, and atomic writes that keep private files closed to other users."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

@@ -4,8 +4,6 @@ Tuning reads /proc, /sys, /etc and /dev only through `HostReader`, so a captured
 the machine. `rpk.system.host_writer` adds the writes.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Each method performs one operation and raises OSError if it fails.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from typing import TYPE_CHECKING

@@ -6,8 +6,6 @@ change the code of a running broker. The service also runs the tuners as root, s
 The copy is made by running this file as root, where sudo may hide the user's packages, so it imports only the standard library.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import platform

@@ -1,7 +1,5 @@
 """Parses /proc/self/mountinfo to find a directory's device, for which `stat` can be misleading."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

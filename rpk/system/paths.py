@@ -4,8 +4,6 @@ Functions take the environment, so that tests and `rpk container run` children c
 return strings because importing `pathlib` would add 3 ms to every command.
 """
 
-from __future__ import annotations
-
 import os
 
 TYPE_CHECKING = False

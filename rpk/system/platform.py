@@ -1,7 +1,5 @@
 """What the CLI does differently on Linux and on macOS."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

@@ -1,7 +1,5 @@
 """The loop for waiting on a condition that can only be polled."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 

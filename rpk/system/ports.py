@@ -1,7 +1,5 @@
 """Tests whether a TCP port of this host is free."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -4,8 +4,6 @@ PIDs are reused, so a process is identified by its PID and its start time in clo
 macOS, which stores a wall clock time, the ticks count from the Unix epoch.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

@@ -1,7 +1,5 @@
 """Determines the command line that starts this rpk, for use in systemd units."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Mapping

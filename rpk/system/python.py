@@ -3,8 +3,6 @@
 `engine` is a common name for a module, so it is never looked up on the module path: the bundled one is next to `rpk`.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from importlib.machinery import ModuleSpec, PathFinder

@@ -1,7 +1,5 @@
 """Runs shell scripts as root on the local host, or on other hosts over SSH with the user's configuration and keys."""
 
-from __future__ import annotations
-
 import copy
 import os
 import re

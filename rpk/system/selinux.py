@@ -1,7 +1,5 @@
 """Keeps units from running a program that SELinux labels as a user's file, which systemd may not execute."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

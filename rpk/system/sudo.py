@@ -3,8 +3,6 @@
 A password exists only in memory and in pipes: sudo reads it from the first line of the script's standard input.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

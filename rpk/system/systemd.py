@@ -1,7 +1,5 @@
 """Wrappers for systemctl and journalctl."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

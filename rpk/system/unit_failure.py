@@ -1,7 +1,5 @@
 """Explains from a unit's properties why systemd did not get as far as running its program, which then logs nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 

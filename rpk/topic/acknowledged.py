@@ -1,7 +1,5 @@
 """Delivery reports of `rpk topic produce`: counts, a line per acknowledgement, and the first failures."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

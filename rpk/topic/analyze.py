@@ -1,7 +1,5 @@
 """`rpk topic analyze`."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Resolution of an offset range to each partition's start and end offsets."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, NamedTuple

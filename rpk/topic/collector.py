@@ -4,8 +4,6 @@ Records form no reference cycles, but each batch allocates tens of thousands of 
 would scan several times. So does importing the client libraries.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager

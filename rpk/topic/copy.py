@@ -1,7 +1,5 @@
 """`rpk topic copy`: copies a topic's committed records to another topic, and verifies them by reading them back."""
 
-from __future__ import annotations
-
 import time
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any

@@ -5,8 +5,6 @@ A new destination is "held" during the copy: retention, compaction and timestamp
 disabled, so that every record can be read back. The source's values are applied after verification.
 """
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The destination topic of `rpk topic copy`: validation, creation, writing and final configs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from engine.model.topic_name import SCHEMAS

@@ -1,7 +1,5 @@
 """The part of a topic that `rpk topic copy --offset` selects: the records that `consume` prints for that range."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from typing import TYPE_CHECKING, NamedTuple

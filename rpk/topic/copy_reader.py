@@ -1,7 +1,5 @@
 """Reads the committed records of a topic for `rpk topic copy`, and counts and checksums them."""
 
-from __future__ import annotations
-
 import hashlib
 import struct
 from collections.abc import Callable, Iterator, Sequence

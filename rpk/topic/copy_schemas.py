@@ -5,8 +5,6 @@ A key or value counts as having a schema if it starts with a zero byte and an id
 Registry knows, or if a record header has its id or GUID.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ No state is stored between runs. A destination that holds a prefix of the source
 rejected. If it has an on-write transform, only keys and timestamps are compared.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import closing
 from typing import TYPE_CHECKING

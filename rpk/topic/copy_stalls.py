@@ -1,7 +1,5 @@
 """Explains why a copy makes no progress: a failing partition or cluster, an open transaction, or a quota."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, NamedTuple
 

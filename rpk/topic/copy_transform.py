@@ -3,8 +3,6 @@
 Such a transform stores one record for each, with the same key and timestamp, or rejects the whole batch.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from engine.model.topic_properties import ON_WRITE_TRANSFORM

@@ -1,7 +1,5 @@
 """`rpk topic create`."""
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING, Annotated
 

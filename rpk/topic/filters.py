@@ -5,8 +5,6 @@ A glob matches the whole text. `--grep` takes `k:RE`, `v:RE` and `h:NAME=RE`, se
 `!` negates it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from fnmatch import translate

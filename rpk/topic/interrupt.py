@@ -1,7 +1,5 @@
 """Signal handling for producing and consuming. The first signal requests a stop; the second exits immediately."""
 
-from __future__ import annotations
-
 import os
 import select
 import signal

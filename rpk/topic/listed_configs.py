@@ -1,7 +1,5 @@
 """Selects the topic configs that `topic describe` and the console show in their tables."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

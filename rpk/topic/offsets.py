@@ -5,8 +5,6 @@ Offsets: `start`, `oldest`, `end`, `newest`, `:end`, `+N` after the start, `-N` 
 (seconds), YYYY-MM-DD, RFC 3339, a duration (`-1h30m`, also `d` and `w`), or `end` on the right.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING, Literal, NamedTuple
 

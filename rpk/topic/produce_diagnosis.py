@@ -1,7 +1,5 @@
 """Finds the causes of delivery failures, for which librdkafka reports only an error code."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from rpk.client.deadline import Deadline

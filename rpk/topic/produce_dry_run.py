@@ -1,7 +1,5 @@
 """`rpk topic produce --dry-run`: checks each record against the limits of the producer and of its topic."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The check of a destination topic for `produce`, `copy` and the console: what it rejects, and what it deletes."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence, Sized
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Paces the input of `rpk topic produce` by acknowledgements, so that no record waits long in the client. Pure."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import NamedTuple
 

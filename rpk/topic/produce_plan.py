@@ -1,7 +1,5 @@
 """Validates the flags of `rpk topic produce`, and turns them into a plan. It contacts no broker."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.records.partitioners import partitioner_named

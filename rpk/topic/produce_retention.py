@@ -1,7 +1,5 @@
 """Refuses records that retention would delete at once, as when an old backup is restored."""
 
-from __future__ import annotations
-
 import re
 import time
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Runs the plan of `rpk topic produce`, and reports the outcome."""
 
-from __future__ import annotations
-
 import time
 from contextlib import nullcontext
 from functools import partial

@@ -3,8 +3,6 @@
 Input is read as it arrives, but no faster than it is acknowledged (`produce_pacing`).
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any, NamedTuple, cast

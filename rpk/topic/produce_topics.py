@@ -1,7 +1,5 @@
 """The topics to which `rpk topic produce` writes."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

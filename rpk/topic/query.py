@@ -1,7 +1,5 @@
 """`rpk topic query`: SQL over the current records of topics."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ DuckDB converts bytes to text or JSON wherever a statement needs it, but not by 
 string `{\x22a\x22: 1}`, which has no fields and matches no pattern. The types in the statement's plan show each such conversion.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

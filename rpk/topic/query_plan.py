@@ -4,8 +4,6 @@ DuckDB serializes no plan that reads a file, has a PIVOT without IN, or is prepa
 one with the same types, which is planned and never run.
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from pathlib import PurePath

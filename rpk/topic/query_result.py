@@ -1,7 +1,5 @@
 """Prints the result of `rpk topic query`. Only text tables, whose columns are aligned, are held in memory."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from itertools import chain

@@ -4,8 +4,6 @@ DuckDB's binder decides what is a table: a statement that fails for a missing on
 covers every construct (CTEs, PIVOT, COPY, query_table), and a statement has no effect before it is bound.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Finds and replaces parts of a SQL statement by its tokens. DuckDB gives a syntax tree only for SELECT."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

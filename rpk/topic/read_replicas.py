@@ -3,8 +3,6 @@
 A read replica's leader epoch identifies it, so reads of other topics make no request for this.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline

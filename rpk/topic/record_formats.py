@@ -1,7 +1,5 @@
 """Selection of the reader or writer for `-f`: a named format or a layout. Only the selected one is imported."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

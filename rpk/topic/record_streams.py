@@ -1,7 +1,5 @@
 """Unbuffered byte streams for stdin and stdout that handle signals and detect a closed pipe."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select

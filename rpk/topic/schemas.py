@@ -1,7 +1,5 @@
 """Schema Registry support for `produce` and `consume`: an encoding reader and a record decoder."""
 
-from __future__ import annotations
-
 from codecs import BOM_UTF8
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 

@@ -1,7 +1,5 @@
 """Selection of topics and partitions from command-line names and regular expressions."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.errors import unknown_topic

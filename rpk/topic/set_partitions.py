@@ -1,7 +1,5 @@
 """`rpk topic set-partitions`, and the code that it shares with add-partitions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Annotated
 

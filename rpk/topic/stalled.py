@@ -4,8 +4,6 @@ A broker with a full disk rejects records with a retriable error, so the cause w
 until the delivery timeout. The health overview shows it immediately.
 """
 
-from __future__ import annotations
-
 import time
 
 from rpk.config.run import Run

@@ -4,8 +4,6 @@ A broker only finds the first offset at a time, and any later record may have an
 read to its end, unless the broker sets the timestamps.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.out.errors import RpkError

@@ -1,7 +1,5 @@
 """`consume --translate CMD`: pipes each value through a shell command and shows its stdout."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 

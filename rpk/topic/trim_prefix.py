@@ -1,7 +1,5 @@
 """`rpk topic trim-prefix`."""
 
-from __future__ import annotations
-
 import time
 from typing import Annotated
 

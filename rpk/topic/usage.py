@@ -1,7 +1,5 @@
 """The records of topics and the groups that read them, as shown before a deletion."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.data_loss import records_max

@@ -1,7 +1,5 @@
 """Finds the named devices that a host lacks, and decides when a run forgets or retires them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from rpk.system.host import HostReader

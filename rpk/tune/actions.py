@@ -3,8 +3,6 @@
 Actions are plain data: `rpk.tune.executors` performs them and `rpk.tune.records` serializes them.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 from enum import StrEnum

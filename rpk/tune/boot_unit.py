@@ -4,8 +4,6 @@ The intent decides each command's mode and CPU set. The commands themselves are 
 has neither those of --output-script nor the tuners that redpanda.yaml may enable later.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Collection, Mapping, Sequence

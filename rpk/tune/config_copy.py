@@ -4,8 +4,6 @@ A copy has only the tuning settings, so every user may read it. It names its ori
 intent refers to. Each unit has its own copies, so that installing or removing one unit never affects the other.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Mapping

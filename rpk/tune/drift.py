@@ -1,7 +1,5 @@
 """Compares the host with its tuning intent. Drift is a plan that is not empty."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 

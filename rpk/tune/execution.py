@@ -1,7 +1,5 @@
 """Executes a tuning run: stores its intent, applies its plan, and tunes what the changes moved."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Adds boot options to /etc/default/grub and Boot Loader Specification (BLS) entries, preserving existing options."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Probes the host and plans its intent. `tune`, `check`, `status` and doctor all get their plans here."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import cache, partial

@@ -4,8 +4,6 @@ Every tuning command plans from the intent, so that all agree on what "tuned" me
 or beyond it with --persist. `intent_file` stores the intent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Reads and writes the file that holds the tuning intent. Every user can read it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import asdict, replace

@@ -6,8 +6,6 @@ happened. A torn last line is dropped, since nothing was written for it yet. Ker
 reboot, so each intent records its boot ID.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json

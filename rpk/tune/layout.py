@@ -3,8 +3,6 @@
 The layout depends only on the CPUs and the parameters, so it is the same whichever tuners run.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 

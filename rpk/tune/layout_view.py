@@ -1,7 +1,5 @@
 """The planned CPU layout as JSON, and as a table for a terminal."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, TypedDict
 
 from engine.node.shards.cpus import shard_order

@@ -1,7 +1,5 @@
 """The tuning parameters from flags and redpanda.yaml."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 BOOT_UNIT = "/etc/systemd/system/rpk-tune.service"

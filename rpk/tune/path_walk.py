@@ -1,7 +1,5 @@
 """Follows a path as the kernel does, to find who can redirect it and which mounts it needs."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterable, Iterator

@@ -4,8 +4,6 @@ The files are their own record: each run merges into them, and a revert removes 
 change between boots, so they are never stored.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 A dry run, a shell script and a real run all use the same `Plan`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 

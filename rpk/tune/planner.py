@@ -1,7 +1,5 @@
 """Merges the tuners' proposals into one plan, resolving conflicts and combining edits of shared files."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Serialization of actions, for the journal and `--format json`."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, fields
 from typing import Any
 

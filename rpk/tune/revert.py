@@ -1,7 +1,5 @@
 """`rpk redpanda tune revert`."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from typing import Annotated

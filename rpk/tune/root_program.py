@@ -4,8 +4,6 @@ The copy has its own directory, so it never replaces the broker's program, and t
 unused versions in /opt/rpk, leaves it alone.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """`rpk redpanda tune all | NAME[,NAME]`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Warnings about effects of a tuning run that its command line does not show."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Builds the `Session` of a tune command from its flags, the stored intent and redpanda.yaml."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

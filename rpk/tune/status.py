@@ -1,7 +1,5 @@
 """`rpk redpanda tune status`."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Collection, Sequence

@@ -1,7 +1,5 @@
 """Short text tables: one row for a setting that repeats per CPU, IRQ or queue. -v and the data formats show every row."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Warnings about tuned values that a running TuneD would undo. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from fnmatch import fnmatchcase
 

@@ -1,7 +1,5 @@
 """What the tuning steps of both units depend on: the file that root reads, and the mounts that they wait for."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence

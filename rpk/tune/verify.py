@@ -1,7 +1,5 @@
 """Reads back an action's target. A change is reported as applied only after this check."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from rpk.system.host import HostReader

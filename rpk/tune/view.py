@@ -1,7 +1,5 @@
 """Plans and results as rows: the same keys for text, JSON and YAML."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rpk.out.errors import OperationFailed

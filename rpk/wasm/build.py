@@ -1,7 +1,5 @@
 """`rpk transform build`."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Locates and reads a transform's code, and parses its environment variables."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from typing import Annotated, TypeAlias

@@ -1,7 +1,5 @@
 """`rpk transform deploy`."""
 
-from __future__ import annotations
-
 import os
 import re
 import time

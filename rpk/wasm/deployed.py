@@ -1,7 +1,5 @@
 """The transforms of a cluster, as its Admin API lists them."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.out.errors import NotFound

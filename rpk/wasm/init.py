@@ -1,7 +1,5 @@
 """`rpk transform init`."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Reads a transform's log from the topic that holds the logs of all transforms. Prints nothing."""
 
-from __future__ import annotations
-
 import sys
 from collections import deque
 from contextlib import closing

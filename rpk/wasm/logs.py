@@ -1,7 +1,5 @@
 """`rpk transform logs`."""
 
-from __future__ import annotations
-
 import time
 from typing import Annotated, Any
 

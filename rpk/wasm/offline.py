@@ -1,7 +1,5 @@
 """Runs a transform locally, in the same kind of worker process that a broker uses (`engine.transforms.offline`)."""
 
-from __future__ import annotations
-
 import json
 from base64 import b64decode, b64encode
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The project file transform.yaml, which `rpk transform init` writes and `build`, `test` and `deploy` read."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """`rpk transform resume`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument

@@ -1,7 +1,5 @@
 """Templates of a new transform project, by language. NAME is replaced with the project's name."""
 
-from __future__ import annotations
-
 PROJECT = """\
 name: "NAME"
 language: LANGUAGE

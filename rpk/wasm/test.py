@@ -1,7 +1,5 @@
 """`rpk transform test`."""
 
-from __future__ import annotations
-
 import json
 import os
 from typing import TYPE_CHECKING, Annotated

@@ -1,7 +1,5 @@
 """The base class of the Admin API's areas, and the construction of paths."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 

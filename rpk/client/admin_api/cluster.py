@@ -1,7 +1,5 @@
 """Admin API routes for brokers, the cluster and its configuration."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, cast
 
 from rpk.client.admin_api.area import Area, path

@@ -1,7 +1,5 @@
 """Admin API routes for debug bundles, metrics, self-tests and fault injection."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.admin_api.area import Area, path

@@ -1,7 +1,5 @@
 """Admin API routes for users, roles and TLS."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.admin_api.area import Area, path

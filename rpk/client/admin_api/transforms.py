@@ -1,7 +1,5 @@
 """Admin API routes for data transforms."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.admin_api.area import Area, path

@@ -1,7 +1,5 @@
 """The base of the Admin API and Schema Registry clients: addresses, credentials, redirects and failover."""
 
-from __future__ import annotations
-
 import threading
 from typing import TYPE_CHECKING, TypeVar
 

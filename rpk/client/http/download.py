@@ -1,7 +1,5 @@
 """Download of a file from a URL. The cluster's credentials and CA are not used."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 from rpk.client.deadline import Deadline

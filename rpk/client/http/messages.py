@@ -1,7 +1,5 @@
 """HTTP requests, responses and failures as the clients see them. Does not import `requests`."""
 
-from __future__ import annotations
-
 from binascii import b2a_base64
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -1,7 +1,5 @@
 """Selection of the forward proxy for a request, and proxy errors."""
 
-from __future__ import annotations
-
 import socket
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Importing `requests` is slow, so import this module only when a request is about to be sent.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

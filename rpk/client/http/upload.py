@@ -1,7 +1,5 @@
 """Upload of a file to a presigned URL. The cluster's credentials and CA are not used."""
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 
 from rpk.client.deadline import Deadline

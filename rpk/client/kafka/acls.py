@@ -1,7 +1,5 @@
 """Create, describe and delete ACLs (KIP-140, KIP-290)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error

@@ -1,7 +1,5 @@
 """The spelling of IP addresses: Apache Kafka stores 0:0:0:0:0:0:0:1 as it is written, and this broker as ::1."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from engine.security.acls import normalize_acl_host

@@ -1,7 +1,5 @@
 """A Kafka client for many consecutive requests about the same topics, which saves a round trip on each."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.client import KafkaClient, connect

@@ -8,8 +8,6 @@ When a broker fails, stalls or loses leadership, `retry` resends the request to 
 responsible, until the deadline. `retry_each` does the same for the items of a batch request.
 """
 
-from __future__ import annotations
-
 import threading
 from functools import cached_property
 from typing import TYPE_CHECKING, TypeVar

@@ -1,7 +1,5 @@
 """Parsing, preview and reporting of config changes given as `--set KEY=VALUE`, `--delete KEY` and related flags."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from typing import TYPE_CHECKING

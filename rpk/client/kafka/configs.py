@@ -1,7 +1,5 @@
 """Describe and alter configurations of topics, groups and brokers; altering is always incremental (KIP-339)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from rpk.client.kafka.errors import broker_error

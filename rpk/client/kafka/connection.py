@@ -3,8 +3,6 @@
 Failures before the first response go to `diagnose`, because they usually come from a wrong setting.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import TYPE_CHECKING
 

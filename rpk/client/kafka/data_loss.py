@@ -1,7 +1,5 @@
 """The statement of which records a change of topic configs, or of their cluster defaults, deletes."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

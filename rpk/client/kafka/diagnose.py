@@ -8,8 +8,6 @@ A broker reports clients that use the wrong protocol. Another protocol is theref
 rejected the configured one twice, and never after a timeout, which is what a busy broker causes.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Kafka error codes, with their names and retriability, and their conversion to rpk errors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 
 from rpk.out.errors import AuthError, NotFound, OperationFailed, RpkError, TransientError

@@ -1,7 +1,5 @@
 """Requests about many groups: batched by coordinator, and sent to all coordinators concurrently."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, TypeVar
 
 from rpk.client.fan_out import fan_out

@@ -1,7 +1,5 @@
 """Descriptions of classic, consumer (KIP-848), share (KIP-932) and streams (KIP-1071) groups in one form."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND, UNSUPPORTED_VERSION, RequiredAcls, broker_error

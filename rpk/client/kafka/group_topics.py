@@ -1,7 +1,5 @@
 """The topics that consumer groups read."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import GROUP_ID_NOT_FOUND

@@ -1,7 +1,5 @@
 """Group requests: list, describe and delete groups, and manage their committed offsets."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 

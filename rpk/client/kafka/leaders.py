@@ -1,7 +1,5 @@
 """Lookup of leaders and coordinators, and requests to all leaders or all brokers, with retries when one fails."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from rpk.client.fan_out import fan_out

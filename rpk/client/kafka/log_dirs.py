@@ -1,7 +1,5 @@
 """Sizes of partitions on the disks of brokers (KIP-113)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error

@@ -3,8 +3,6 @@
 They are named tuples to keep start-up fast (see `rpk.config.settings`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

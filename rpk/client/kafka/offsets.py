@@ -1,7 +1,5 @@
 """ListOffsets requests to partition leaders: earliest, latest and by timestamp."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error

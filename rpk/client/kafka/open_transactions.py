@@ -1,7 +1,5 @@
 """The search for transactions that are open in partitions, and for the coordinators' view of them."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.out.errors import RpkError

@@ -1,7 +1,5 @@
 """Checks a principal's permission on a topic, a group or the cluster without using it (KIP-430)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Literal
 
 from rpk.client.kafka.acls import OPERATIONS

@@ -4,8 +4,6 @@ A struct in a request is a mapping of field names (`error_code` for `ErrorCode`)
 its version lacks has its default, a null array is None, and a UUID is a `uuid.UUID` or None.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Mapping
 from functools import cache

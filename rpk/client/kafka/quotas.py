@@ -1,7 +1,5 @@
 """Describe and change client quotas (KIP-546)."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error

@@ -1,7 +1,5 @@
 """Explains a request above a broker's size limit. The broker closes the connection without a response."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.configs import BROKER

@@ -1,7 +1,5 @@
 """SASL authentication with kafka-python's mechanisms, plus the checks and the deadline that they lack."""
 
-from __future__ import annotations
-
 import re
 import struct
 import threading

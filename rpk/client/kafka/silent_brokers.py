@@ -1,7 +1,5 @@
 """A limit on the time that one command spends on a broker that does not respond."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, TypeVar
 

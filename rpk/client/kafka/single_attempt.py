@@ -1,7 +1,5 @@
 """A Kafka client without retries, for diagnosing a cluster as it is."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, TypeVar
 
 from rpk.client.deadline import Deadline

@@ -1,7 +1,5 @@
 """Topic rows and tables shared by `rpk topic` and `rpk cluster info`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from rpk.client.kafka.model import Topic

@@ -5,8 +5,6 @@ controller. If that one rejects it because the change is already in place (for e
 counts as a success.
 """
 
-from __future__ import annotations
-
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 

@@ -1,7 +1,5 @@
 """Transaction requests to transaction coordinators and partition leaders."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 

@@ -1,7 +1,5 @@
 """Exceptions for broken broker connections, and the error shown to the user."""
 
-from __future__ import annotations
-
 from rpk.out.errors import TransientError
 
 

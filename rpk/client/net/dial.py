@@ -1,7 +1,5 @@
 """TCP connections by host name. The DNS lookup and all connection attempts share one timeout."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """DNS lookups with a timeout. The resolver may take half a minute, and socket timeouts do not apply to it."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """TLS contexts from settings; `ssl` is imported only here, by commands that need it."""
 
-from __future__ import annotations
-
 import ssl
 
 from rpk.config.settings import Tls, split_address

@@ -5,8 +5,6 @@ self-signed root. It has no setting for partial chains, but accepts any CA that 
 `openssl x509 -addtrust serverAuth`.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import os

@@ -5,8 +5,6 @@ Each round sends one Fetch request per broker, over the `KafkaClient`'s connecti
 or its preferred read replica (KIP-392). Every batch's CRC is verified.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple

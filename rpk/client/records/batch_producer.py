@@ -4,8 +4,6 @@
 With acks=all the batches carry a producer id and sequence numbers, so that retries are idempotent.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A source of records with the fields that librdkafka hides: producer IDs, attributes, watermarks and markers."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

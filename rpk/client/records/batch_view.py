@@ -2,8 +2,6 @@
 partition's watermarks.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

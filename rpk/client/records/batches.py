@@ -1,7 +1,5 @@
 """Validation and decoding of the record batches (magic 2) in a Fetch response. kafka-python reads their headers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Protocol
 

@@ -4,8 +4,6 @@ A short read of a healthy cluster needs only the librdkafka client of `TopicLook
 At the first failure or other request, a `KafkaClient` replaces it: that one names causes, and tolerates lost brokers.
 """
 
-from __future__ import annotations
-
 import threading
 from contextlib import contextmanager
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The codecs of record batches. kafka-python's have no size limit, and need three more packages."""
 
-from __future__ import annotations
-
 import zlib
 
 from rpk.client.net.broken_connection import WireError

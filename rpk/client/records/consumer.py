@@ -4,8 +4,6 @@ Batch CRCs are verified, and a corrupt batch is a `Failure` after the records be
 corrupt length for a partial batch, and silently retries that and KAFKA_STORAGE_ERROR: the caller must notice the stall.
 """
 
-from __future__ import annotations
-
 import operator
 from contextlib import suppress
 from itertools import compress, count

@@ -5,8 +5,6 @@ The records are sent in separate uncompressed batches through a `KafkaClient`, i
 Each call waits for its acknowledgements.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ A commit's leader epoch is used only if rpk wrote it together with that offset, 
 earlier epoch, and tools copy one from another cluster; either would make an intact log look truncated.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import threading
 import time

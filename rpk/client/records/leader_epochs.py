@@ -4,8 +4,6 @@ A log that loses its end reuses those offsets in a higher epoch. A reader's offs
 the epoch of the record before it has not ended earlier.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error

@@ -1,7 +1,5 @@
 """Conversion of rpk's settings to librdkafka's configuration, and of librdkafka's errors to rpk's."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

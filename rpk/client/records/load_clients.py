@@ -1,7 +1,5 @@
 """The producers and the consumer of a load test, polled from one thread without blocking."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 

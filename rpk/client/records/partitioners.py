@@ -1,7 +1,5 @@
 """The default partitioners of Kafka's clients, which assign the same key to different partitions."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 from typing import NamedTuple

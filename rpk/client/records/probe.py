@@ -1,7 +1,5 @@
 """An end-to-end cluster check: produce records to a temporary topic, read them back, and delete the topic."""
 
-from __future__ import annotations
-
 import os
 import time
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ librdkafka batches, compresses and retries. This module limits the records and b
 librdkafka's queue never rejects a record and ordering is preserved.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress

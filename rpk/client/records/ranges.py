@@ -3,8 +3,6 @@
 A range ends by the consumer's position, because compaction and transaction markers can leave no record at its end.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

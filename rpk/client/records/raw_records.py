@@ -6,8 +6,6 @@ record   length varint | attributes 1 | timestamp delta varlong | offset delta v
 payload  key length varint, key | value length varint, value | header count varint, headers
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from kafka.record.default_records import DefaultRecordBatchBuilder

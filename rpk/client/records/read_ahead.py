@@ -4,8 +4,6 @@ librdkafka decompresses a whole fetch response at once and allocates about 400 b
 short records occupies 50 MB. Reading ahead only has to cover one round trip; anything more just takes memory.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from rpk.client.records.librdkafka import FETCH_BYTES, ConsumerOptions

@@ -5,8 +5,6 @@ from an earlier leader epoch. It compares that position with the log, and report
 whose leader is unavailable waits for its check, while the others continue.
 """
 
-from __future__ import annotations
-
 import time
 from abc import ABC, abstractmethod
 from dataclasses import replace

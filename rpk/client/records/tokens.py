@@ -1,7 +1,5 @@
 """Supplies bearer tokens to librdkafka, and detects an expired one, which librdkafka would retry forever."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, NamedTuple
 

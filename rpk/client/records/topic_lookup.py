@@ -4,8 +4,6 @@ This covers topics that exist and have leaders. For the rest, the caller falls b
 diagnoses connections, waits for elections and suggests names. Both share one deadline.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 import time

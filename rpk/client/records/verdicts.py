@@ -3,8 +3,6 @@
 A broker rereads a bad block for a minute, and then either serves the records or responds with CORRUPT_MESSAGE.
 """
 
-from __future__ import annotations
-
 import time
 from math import inf
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """`rpk cluster config edit`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Option

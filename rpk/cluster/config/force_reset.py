@@ -1,7 +1,5 @@
 """`rpk cluster config force-reset`."""
 
-from __future__ import annotations
-
 import os
 from typing import Annotated
 

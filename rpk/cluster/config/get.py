@@ -1,7 +1,5 @@
 """`rpk cluster config get`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument

@@ -1,7 +1,5 @@
 """`rpk cluster config lint`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from rpk.client import admin

@@ -1,7 +1,5 @@
 """`rpk cluster config list`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Annotated

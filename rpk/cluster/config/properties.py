@@ -1,7 +1,5 @@
 """Parsing, comparison, export and update of cluster properties, for the `rpk cluster config` commands."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from engine.config.url_credentials import is_masked, mask_setting, with_stored_credentials

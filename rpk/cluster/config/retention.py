@@ -1,7 +1,5 @@
 """The confirmation of property changes that delete records, for `set`, `edit` and `import`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.http.client import start_deadline

@@ -1,7 +1,5 @@
 """`rpk cluster config set`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Folding of findings under the findings that cause them. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rpk.cluster.health.finding import FATAL, NOT_CHECKED, Finding

@@ -1,7 +1,5 @@
 """Findings derived from the cluster's health overview and its conditions. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 from engine.model.health_entries import CERTIFICATE, DAMAGED, DISK_FAILURE, Entry

@@ -1,7 +1,5 @@
 """`rpk cluster health`."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Annotated

@@ -1,7 +1,5 @@
 """The brokers' active conditions: problems that a broker reports itself, each with its cause and fix."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The result type of `rpk doctor` and `rpk cluster health`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 

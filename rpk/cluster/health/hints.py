@@ -1,7 +1,5 @@
 """The next step for an unhealthy cluster, taken from the findings that `rpk doctor` also reports."""
 
-from __future__ import annotations
-
 from rpk.client.admin import Json
 from rpk.cluster.health.causes import fold
 from rpk.cluster.health.cluster_checks import known_findings

@@ -1,7 +1,5 @@
 """Findings and next steps for brokers that are down or have lost their logs. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from engine.model.health_entries import REFILLING, REFUSED

@@ -1,7 +1,5 @@
 """Descriptions and suggested fixes for the partition and disk problems in a health overview."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from engine.model.health_entries import Entry

@@ -1,7 +1,5 @@
 """Plain-language descriptions of the identifiers in a health overview's `unhealthy_reasons`."""
 
-from __future__ import annotations
-
 from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
 

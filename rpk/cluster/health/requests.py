@@ -1,7 +1,5 @@
 """The requests behind `rpk cluster health` and `rpk doctor`."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Merging of several brokers' health overviews. The majority's view wins, and disagreements are reported."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """`rpk cluster license info`."""
 
-from __future__ import annotations
-
 import time
 
 from rpk.client import admin

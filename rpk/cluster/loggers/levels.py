@@ -1,7 +1,5 @@
 """Broker selection and output columns shared by the `rpk cluster loggers` commands."""
 
-from __future__ import annotations
-
 from rpk.client.admin import AdminClient
 from rpk.client.members import Member, members
 from rpk.out.errors import NotFound

@@ -1,7 +1,5 @@
 """`rpk cluster loggers set`."""
 
-from __future__ import annotations
-
 from typing import Annotated, TypeAlias
 
 from typer import Argument, Option

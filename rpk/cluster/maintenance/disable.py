@@ -1,7 +1,5 @@
 """`rpk cluster maintenance disable`."""
 
-from __future__ import annotations
-
 from rpk.client import admin
 from rpk.cluster.maintenance.drain import host_status, set_maintenance
 from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, find_host

@@ -1,7 +1,5 @@
 """Maintenance mode of a whole host."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

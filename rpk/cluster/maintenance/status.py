@@ -1,7 +1,5 @@
 """`rpk cluster maintenance status`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Option

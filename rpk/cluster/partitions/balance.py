@@ -1,7 +1,5 @@
 """`rpk cluster partitions balance`."""
 
-from __future__ import annotations
-
 from rpk.client import admin
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS

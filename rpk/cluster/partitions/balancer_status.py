@@ -1,7 +1,5 @@
 """`rpk cluster partitions balancer-status`."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from rpk.client import admin

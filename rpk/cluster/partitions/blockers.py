@@ -1,7 +1,5 @@
 """The problems that keep partition moves and decommissions from finishing, as the brokers report them."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.out.errors import RpkError

@@ -1,7 +1,5 @@
 """Shared code of `rpk cluster partitions enable` and `disable`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, TypeAlias
 

@@ -1,7 +1,5 @@
 """Progress display and waiting for partition moves."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Parsing of topics, partitions (`[[ns/]topic/]partition`) and broker ids on the command line."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rpk.out.errors import UsageError

@@ -1,7 +1,5 @@
 """`rpk cluster partitions unsafe-recover`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import suppress

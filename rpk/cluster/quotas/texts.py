@@ -1,7 +1,5 @@
 """Parsing and formatting of quotas in flags, tables and files."""
 
-from __future__ import annotations
-
 from math import isfinite
 from typing import TYPE_CHECKING
 

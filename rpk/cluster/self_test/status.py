@@ -1,7 +1,5 @@
 """`rpk cluster self-test status`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from rpk.client import admin

@@ -1,7 +1,5 @@
 """`rpk cluster storage list-mountable`."""
 
-from __future__ import annotations
-
 from rpk.client import admin
 from rpk.config.run import current
 from rpk.out.tables import Column

@@ -1,7 +1,5 @@
 """Parsing and formatting of topic mounts and unmounts (migrations) for `rpk cluster storage`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.cluster.partitions.names import parse_topic

@@ -1,7 +1,5 @@
 """`rpk cluster storage reset-archive`."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from typer import Argument, Option

@@ -1,7 +1,5 @@
 """Shows the plan of a restore from object storage, for `rpk cluster storage restore`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection, Mapping
 from typing import Any

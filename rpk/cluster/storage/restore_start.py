@@ -1,7 +1,5 @@
 """`rpk cluster storage restore start`."""
 
-from __future__ import annotations
-
 import time
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """`rpk cluster storage restore status`."""
 
-from __future__ import annotations
-
 from rpk.client import admin
 from rpk.cluster.storage import restore_plan
 from rpk.config.run import current

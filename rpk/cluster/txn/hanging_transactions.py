@@ -1,7 +1,5 @@
 """Detection of hanging transactions, which are open in a partition but unknown to any coordinator."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING, NamedTuple
 

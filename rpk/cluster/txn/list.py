@@ -1,7 +1,5 @@
 """`rpk cluster txn list`."""
 
-from __future__ import annotations
-
 from rpk.client.kafka.client import connect
 from rpk.client.kafka.leaders import NO_COORDINATOR
 from rpk.cluster.txn.output import incomplete_list_error

@@ -1,7 +1,5 @@
 """Output helpers shared by the `rpk cluster txn` commands."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 

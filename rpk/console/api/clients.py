@@ -1,7 +1,5 @@
 """The busiest clients of a cluster."""
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import TypedDict
 

@@ -1,7 +1,5 @@
 """Consumer groups: lag, members, diagnosis, offset resets and deletion."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from typing import Annotated, TypedDict

@@ -1,7 +1,5 @@
 """The state of a cluster: its APIs, brokers, traffic, findings and partition moves."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Producing a record from a form, and resending existing records."""
 
-from __future__ import annotations
-
 import base64
 import json
 import shlex

@@ -1,7 +1,5 @@
 """Browsing records: search, live tail, one record's details, and export."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The subjects of the schema that a record names by ID or GUID."""
 
-from __future__ import annotations
-
 from typing import Annotated, TypedDict
 
 import msgspec

@@ -1,7 +1,5 @@
 """The Schema Registry: subjects, versions, differences and compatibility."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 An operation takes a `Call` and its `Params`. Queries and streams change nothing; read-only mode refuses all changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Creating, configuring, growing, emptying and deleting topics."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated
 

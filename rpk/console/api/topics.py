@@ -1,7 +1,5 @@
 """Topics, their partitions, configs and storage."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple, TypedDict

@@ -1,7 +1,5 @@
 """Data transforms: their lag, logs and state."""
 
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 from rpk.client import admin

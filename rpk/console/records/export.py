@@ -1,7 +1,5 @@
 """Records as the lines of a file: JSON as `rpk topic consume` prints it, or CSV that is safe in a spreadsheet."""
 
-from __future__ import annotations
-
 import base64
 import json
 

@@ -1,7 +1,5 @@
 """Sizes fetches by how well a topic compresses, because librdkafka decompresses a whole response at once."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from rpk.client.kafka.client import KafkaClient

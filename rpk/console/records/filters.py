@@ -1,7 +1,5 @@
 """Request parameters that say how records are decoded and which of them are selected."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Mapping

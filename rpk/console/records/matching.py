@@ -1,7 +1,5 @@
 """Finds the records that contain a text or match a pattern. RE2 keeps the time linear in the size of the data."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

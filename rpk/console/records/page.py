@@ -4,8 +4,6 @@ The page holds an unbroken run of each partition's matches, merged by timestamp.
 matches that are not on it, whatever the timestamps are and wherever the search stops.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """Reads ranges of offsets of one topic with the bounds, source and monitor of `rpk topic consume`, in little memory."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

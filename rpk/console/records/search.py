@@ -1,7 +1,5 @@
 """Fills a page of records by reading windows of offsets, which are sized by the amount of data in earlier ones."""
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left
 from collections import Counter

@@ -1,7 +1,5 @@
 """Identifies the records of aborted and open transactions, which librdkafka returns like any others."""
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left
 from collections.abc import Generator, Iterable, Iterator, Mapping

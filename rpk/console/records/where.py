@@ -1,7 +1,5 @@
 """The field filter of a record search, such as `value.amount > 100 and header.source != web`."""
 
-from __future__ import annotations
-
 import json
 import operator
 import re

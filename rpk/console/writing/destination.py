@@ -1,7 +1,5 @@
 """A topic that the console writes to: what it accepts, and the delivery of records."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

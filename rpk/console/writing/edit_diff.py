@@ -1,7 +1,5 @@
 """The diff between a record and its edited copy."""
 
-from __future__ import annotations
-
 import difflib
 
 from rpk.client.records.producer import OutgoingRecord

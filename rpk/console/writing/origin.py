@@ -1,7 +1,5 @@
 """The partition in which the copy of a record belongs."""
 
-from __future__ import annotations
-
 from rpk.client.records.source import Record
 from rpk.console.records.fields import exact_headers
 from rpk.console.writing.destination import Destination

@@ -1,7 +1,5 @@
 """The copies of a selection of records, and the commands that make the same copies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

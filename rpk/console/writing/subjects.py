@@ -1,7 +1,5 @@
 """Checks outgoing records against the schemas of their topic's subjects, TOPIC-key and TOPIC-value."""
 
-from __future__ import annotations
-
 from uuid import UUID
 
 from engine.model.schema_tag import split_tag

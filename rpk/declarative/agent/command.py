@@ -1,7 +1,5 @@
 """`rpk cluster agent`."""
 
-from __future__ import annotations
-
 import os
 import time
 from typing import TYPE_CHECKING, Annotated

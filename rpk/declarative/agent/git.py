@@ -1,7 +1,5 @@
 """Reads files of a git repository from its objects. Without a working tree, no symbolic link or hook has any effect."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 import re

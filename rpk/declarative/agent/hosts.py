@@ -1,7 +1,5 @@
 """The agent's limits on the `deployment` section, which grants root on the hosts."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

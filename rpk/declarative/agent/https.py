@@ -1,7 +1,5 @@
 """The agent's outbound HTTPS requests."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 from rpk.client.deadline import Deadline

@@ -1,7 +1,5 @@
 """Pulls the cluster file, and checks it against the agent's allow-list."""
 
-from __future__ import annotations
-
 import hashlib
 import posixpath
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """One round of the agent: pull, plan, apply and report."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

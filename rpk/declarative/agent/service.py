@@ -1,7 +1,5 @@
 """The agent as a systemd service."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The agent's local settings file: the source of the cluster file, the allow-list and the report destinations."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The result of one round of the agent, as a report and as metrics. It holds names and counts, never values."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The longer shell scripts that a deployment runs as root on its hosts. They are files so that ShellCheck reads them."""
 
-from __future__ import annotations
-
 import shlex
 from importlib.resources import files
 

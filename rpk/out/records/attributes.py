@@ -1,7 +1,5 @@
 """Record attributes of `%a{name}` and `%a{name;number-modifier}`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from rpk.out.records.errors import LayoutError

@@ -4,8 +4,6 @@ Record timestamps can be arbitrary, but `datetime` supports only the years 1 to 
 400 years, weekdays included, so dates are computed within one such cycle.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import date, timedelta
 

@@ -1,7 +1,5 @@
 """Tells a CSV header from a row of data."""
 
-from __future__ import annotations
-
 import re
 
 _VALUE = re.compile(

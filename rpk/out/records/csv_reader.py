@@ -1,7 +1,5 @@
 """Reads CSV or TSV rows as records whose values are JSON objects of strings."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

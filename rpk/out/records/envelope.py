@@ -4,8 +4,6 @@ Field order is fixed. Nothing is lost: a key, value or header that is not UTF-8 
 field. `<`, `>`, `&` and the two Unicode line separators are escaped, as Go's encoder does.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Sequence
 from json import encoder

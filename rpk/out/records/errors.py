@@ -1,7 +1,5 @@
 """Errors for an invalid record format, and for input that does not match its format."""
 
-from __future__ import annotations
-
 from rpk.out.errors import OperationFailed, UsageError
 
 

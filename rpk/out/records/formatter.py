@@ -5,8 +5,6 @@ record would cost more than the fetch. Each verb is one accessor call, and all l
 template. User text never enters the generated source: literals and modifiers are bound to variables.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Iterator
 from itertools import count

@@ -1,7 +1,5 @@
 """Go's reference-time layouts (`2006-01-02T15:04:05Z07:00`) for `%d{go[…]}`, always UTC."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The interface of record readers, and the record type that they pass to the producer."""
 
-from __future__ import annotations
-
 from typing import Protocol, TypedDict
 
 from rpk.out.records.errors import InputError

@@ -4,8 +4,6 @@
 ignored. A value that is an object, list, number or boolean becomes its compact JSON text.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import json

@@ -1,7 +1,5 @@
 """Finds the end of a JSON value in a byte stream, and strips its whitespace without re-encoding it."""
 
-from __future__ import annotations
-
 import json
 import re
 from array import array

@@ -6,8 +6,6 @@ Data that is not UTF-8, which kcat would corrupt, is base64 with a `*_encoding` 
 an entry for each item of `headers`.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 

@@ -2,8 +2,6 @@
 that cannot be parsed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Number formats of record layouts: decimal, hexadecimal, fixed-width binary and boolean."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from string import ascii_lowercase
 from typing import Literal

@@ -1,7 +1,5 @@
 """Incremental parsing of records from a byte stream, according to an input layout (a `-f` format string)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import cast

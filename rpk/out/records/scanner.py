@@ -4,8 +4,6 @@ Backslash escapes are `\t \n \r \\ \xNN`; `%% %{ %}` are literal. The braces of 
 mandatory. A bare `{` as the very last character after a verb is a literal, as scripts have come to rely on.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from rpk.out.records.errors import LayoutError

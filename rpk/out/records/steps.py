@@ -4,8 +4,6 @@ A step is called with the buffer, the position and the record being built; it re
 read. It raises NeedMore when the buffer ends too early, and ValueError or UnexpectedEnd when the data is wrong.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re

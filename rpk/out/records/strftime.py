@@ -4,8 +4,6 @@ They differ from the C library's: `%I` and `%l` show twelve o'clock as 00 and 0,
 and `%O` consume the following letter, and an unknown letter is printed unchanged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from rpk.out.records.calendar import MONTHS, WEEKDAYS, CivilTime, civil

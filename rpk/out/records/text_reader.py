@@ -1,7 +1,5 @@
 """Reads a text file through a layout, without the marks of the program that saved it."""
 
-from __future__ import annotations
-
 import codecs
 import re
 

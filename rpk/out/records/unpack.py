@@ -5,8 +5,6 @@ case is signed, except `b`. `c` or `.` copies one byte, `s` copies the rest, `$`
 input, and `x` is ignored. Input that is too short prints an error marker instead of failing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Literal
 

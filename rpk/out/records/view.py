@@ -4,8 +4,6 @@ It matches the accessor methods of a client library's message, so records are no
 stdout.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from operator import methodcaller
 from typing import Protocol

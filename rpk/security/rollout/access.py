@@ -4,8 +4,6 @@ The journal determines what works. While a step is unfinished or being reverted,
 settings are accepted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import TypeVar
 

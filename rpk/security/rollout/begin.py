@@ -1,7 +1,5 @@
 """Discovery of the cluster, its brokers and its journal, and checks of the preconditions for changing it."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterable, Mapping

@@ -4,8 +4,6 @@ Private keys never leave the brokers: each sends a signing request. Ports accept
 TLS is required, without a restart.
 """
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -1,7 +1,5 @@
 """Detection of clients that requiring or removing TLS and authentication would disconnect."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from rpk.client.connected import Row, clients_of

@@ -8,8 +8,6 @@ All files have mode 0600, because the journal holds the administrator's password
 again.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

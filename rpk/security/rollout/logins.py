@@ -2,8 +2,6 @@
 and ACLs.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable
 from typing import Any

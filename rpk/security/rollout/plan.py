@@ -1,7 +1,5 @@
 """The order of the steps that secure a cluster, and the loops that apply and revert them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import groupby

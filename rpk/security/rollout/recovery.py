@@ -1,7 +1,5 @@
 """Rebuilds or corrects a journal from the cluster's state, so that any superuser can take over."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The base class of rollout steps, and helpers for changing cluster properties."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

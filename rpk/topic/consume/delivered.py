@@ -1,7 +1,5 @@
 """Holds back a group's offsets while the reader of stdout may still close the pipe without reading their records."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from typing import TYPE_CHECKING

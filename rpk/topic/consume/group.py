@@ -1,7 +1,5 @@
 """A consume session whose partitions are assigned by a consumer group, and whose delivered records are committed."""
 
-from __future__ import annotations
-
 import math
 import time
 from contextlib import suppress

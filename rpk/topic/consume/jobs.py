@@ -1,7 +1,5 @@
 """`consume --exec CMD`: runs a shell command for each record."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

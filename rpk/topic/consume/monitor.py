@@ -3,8 +3,6 @@
 Probes run in a thread, so that a slow broker does not hold up the partitions of the others.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from concurrent.futures import Future

@@ -1,7 +1,5 @@
 """Delivers the records of a consume session to stdout or to a command, and reports how the read ended."""
 
-from __future__ import annotations
-
 import select
 import time
 from contextlib import ExitStack, closing

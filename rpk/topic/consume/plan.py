@@ -1,7 +1,5 @@
 """Validates the flags of `rpk topic consume`, and turns them into a plan. It contacts no broker."""
 
-from __future__ import annotations
-
 import time
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple

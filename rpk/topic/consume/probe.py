@@ -1,7 +1,5 @@
 """One look at the cluster on behalf of a read. It runs in the monitor's thread, and changes nothing of the read."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, NamedTuple

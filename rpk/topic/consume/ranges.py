@@ -4,8 +4,6 @@ Subtracting N from the end offset is not enough, because markers and aborted rec
 leaves gaps. The end of each partition is therefore read, from further back each time, until there are enough records.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from contextlib import closing
 from dataclasses import replace

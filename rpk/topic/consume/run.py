@@ -1,7 +1,5 @@
 """Runs the plan of `rpk topic consume`: opens its source and its monitor, and ends the read."""
 
-from __future__ import annotations
-
 import signal
 from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING

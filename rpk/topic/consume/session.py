@@ -3,8 +3,6 @@
 It prints no record. A batch counts as delivered only once the caller requests the next one.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from dataclasses import dataclass, field

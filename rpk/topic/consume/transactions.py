@@ -1,7 +1,5 @@
 """Finds out whether an open transaction hides committed records, and which transaction that is."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Compares the effective configs of imported topics with those that their sources have now."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from engine.model.topic_config import SCHEMA_CHECKS, SCHEMA_CONTEXT, schema_context

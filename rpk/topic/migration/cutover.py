@@ -1,7 +1,5 @@
 """Ends an import. The long comparison runs before the source's clients stop, so their pause is short."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

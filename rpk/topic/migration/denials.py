@@ -3,8 +3,6 @@
 They are not copied: one with a wildcard or a prefix would also lock out the destination's other clients.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from engine.security.acls import WILDCARD_PRINCIPAL

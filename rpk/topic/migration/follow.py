@@ -1,7 +1,5 @@
 """Runs `rpk topic copy --keep-offsets`, and reports its progress."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Moves the committed offsets of consumer groups, and the start offsets of share groups, at the cutover."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.model import SHARE

@@ -1,7 +1,5 @@
 """Copies committed batches to the same offsets in the destination, without decompressing them. Only reads the source."""
 
-from __future__ import annotations
-
 import time
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """A set of key hashes whose memory use is bounded."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.out.errors import OperationFailed

@@ -1,7 +1,5 @@
 """Differences between the clusters that only the user can resolve, and that stop a cutover before it opens a topic."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.out.errors import OperationFailed

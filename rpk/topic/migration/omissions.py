@@ -3,8 +3,6 @@
 None of them loses a record or widens access; see `obstacles` for those that would.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from engine.security.user_names import user_name_error

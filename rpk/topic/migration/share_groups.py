@@ -1,7 +1,5 @@
 """The parts of a share group that its start offsets do not carry: its configs, and its finished records."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.client.kafka.configs import GROUP, SET, Change

@@ -3,8 +3,6 @@
 All state is in the destination: a topic's `import.source` config, and its end offsets.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from typing import TYPE_CHECKING

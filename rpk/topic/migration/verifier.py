@@ -4,8 +4,6 @@ The copy is never compacted during the import, so it has every record of the sou
 may have more, but each of those must be a tombstone or have a successor. Otherwise the copy missed a deletion.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from itertools import chain
 from typing import TYPE_CHECKING

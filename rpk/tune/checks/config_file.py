@@ -1,7 +1,5 @@
 """Checks that a broker would start with this redpanda.yaml."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

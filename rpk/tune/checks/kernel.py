@@ -1,7 +1,5 @@
 """Checks of the kernel version and clock synchronization."""
 
-from __future__ import annotations
-
 import re
 
 from rpk.tune.checks.row import Row, boolean

@@ -1,7 +1,5 @@
 """Checks of memory and swap."""
 
-from __future__ import annotations
-
 from rpk.tune.checks.row import Row, at_least, boolean
 from rpk.tune.facts.host import HostFacts
 from rpk.tune.parameters import Parameters

@@ -1,7 +1,5 @@
 """Turns the pending changes of a plan into check rows, and tracks which changes no row has reported."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """The result row of a host check, and helpers that build one."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from rpk.out.fix import Fix

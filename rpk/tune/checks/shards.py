@@ -1,7 +1,5 @@
 """Checks that a production broker uses more than one of many cores."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Checks of the data directory: permissions, file system and free space."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import stat

@@ -3,8 +3,6 @@
 A disabled tuner's rows are advice, so they also accept a value that is nearly as good as the tuned one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 

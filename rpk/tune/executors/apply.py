@@ -1,7 +1,5 @@
 """Applies a plan: journals all steps first, then performs each one and reads its value back."""
 
-from __future__ import annotations
-
 import errno
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Reconciles journal entries after a reboot: values that the boot files reapply, and bans of renumbered IRQs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Performs a single action on the host."""
 
-from __future__ import annotations
-
 from rpk.system.host_writer import HostWriter
 from rpk.tune.actions import (
     Action,

@@ -1,7 +1,5 @@
 """The results of applying steps and tuners."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Reverts journaled changes, newest first, skipping values that were changed after tuning."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Collection
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Renders a plan as a shell script, and as a second script that undoes it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rpk.tune.actions import (

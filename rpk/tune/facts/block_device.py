@@ -3,8 +3,6 @@
 A partition resolves to its disk; md, dm, loop and multipath devices resolve to their underlying devices.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

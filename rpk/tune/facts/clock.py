@@ -1,7 +1,5 @@
 """Probes the kernel's clock source and time synchronization."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Probes the CPUs: their topology, NUMA nodes and frequency scaling."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Finds the IRQs of a sysfs device."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Snapshots of the files that tuners create or replace."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Collects `HostFacts`, the immutable snapshot of a host from which tuners plan."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

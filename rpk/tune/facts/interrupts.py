@@ -1,7 +1,5 @@
 """Probes interrupts, their CPU affinities, and irqbalance."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Mapping

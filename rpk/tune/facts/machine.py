@@ -1,7 +1,5 @@
 """Probes the machine's environment: container, cloud, systemd and read-only kernel trees."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from rpk.system.host import HostReader

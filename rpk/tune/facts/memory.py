@@ -1,7 +1,5 @@
 """Probes memory, swap and the limits of this process's cgroup."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass
 

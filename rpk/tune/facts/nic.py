@@ -1,7 +1,5 @@
 """Network interfaces: their queues, interrupts, driver and channel counts; bonds and VLANs down to hardware."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 from dataclasses import dataclass

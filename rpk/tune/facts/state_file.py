@@ -1,7 +1,5 @@
 """The node tuner state file, in which tuning passes settings to `rpk redpanda start`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from rpk.tune.irq.masks import parse_list

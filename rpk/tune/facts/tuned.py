@@ -1,7 +1,5 @@
 """The kernel values that the active profiles of a running TuneD set."""
 
-from __future__ import annotations
-
 import configparser
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

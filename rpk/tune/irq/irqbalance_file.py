@@ -1,7 +1,5 @@
 """irqbalance's options file: reads its banned CPUs, and bans IRQs so that it does not undo their tuned affinity."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Collection, Iterable

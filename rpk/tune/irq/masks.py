@@ -4,8 +4,6 @@ The kernel formats a mask as comma-separated 32-bit hexadecimal groups, padded t
 integers, masks compare equal regardless of that padding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 CPU_MAX = 8191

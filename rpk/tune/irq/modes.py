@@ -1,7 +1,5 @@
 """The IRQ modes (mq, sq, sq-split, dedicated), which divide the CPUs between interrupts and the broker."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Classify the IRQs of a NIC by their names, and spread those of the active queues across CPUs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

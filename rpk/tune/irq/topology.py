@@ -5,8 +5,6 @@ CPUs in total, the i-th gets ceil(S_{i+1}·n/W) − ceil(S_i·n/W) sets, where S
 counts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

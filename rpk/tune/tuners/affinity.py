@@ -1,7 +1,5 @@
 """Helpers of the IRQ tuners: affinity settings, and the CPU sets passed to the broker."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Comparison

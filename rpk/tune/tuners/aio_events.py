@@ -1,7 +1,5 @@
 """The tuner for the kernel's limit on asynchronous I/O requests."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.plan import Proposal

@@ -1,7 +1,5 @@
 """The tuner for the ballast file, which can be deleted to free space when the disk is full."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.system.mounts import mount_of

@@ -1,7 +1,5 @@
 """The tuner for the kernel's clock source."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Comparison

@@ -1,7 +1,5 @@
 """The tuner that saves core dumps in one directory."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Action, Comparison, Directory, WriteFile

@@ -1,7 +1,5 @@
 """The tuner for CPU frequency and sleep states."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune import grub

@@ -1,7 +1,5 @@
 """The tuner that prevents deep CPU sleep states, through the kernel's PM QoS latency limits."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Comparison

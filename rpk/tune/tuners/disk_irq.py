@@ -1,7 +1,5 @@
 """The tuner for disk IRQ affinity."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.irq.irqbalance_file import banned

@@ -1,7 +1,5 @@
 """The tuner that disables the kernel's merging of I/O requests."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Comparison

@@ -1,7 +1,5 @@
 """The tuner for the I/O scheduler of the data directory's disks."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Companion, Comparison, canonical, parse_choices

@@ -1,7 +1,5 @@
 """The disk tuners' shared check that there are disks to tune."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.plan import Proposal

@@ -1,7 +1,5 @@
 """The tuner for the kernel's write cache setting of disks."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The tuner that schedules a weekly TRIM of solid-state disks."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.actions import Action, Link, SwitchUnit, WriteFile

@@ -1,7 +1,5 @@
 """The network tuner: NIC queue counts, IRQ affinity, receive and transmit steering, and backlogs."""
 
-from __future__ import annotations
-
 from itertools import zip_longest
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The `Tuner` definition, which drives planning, listing, help, config keys, production mode and the man page."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal, Protocol
 

@@ -1,7 +1,5 @@
 """The tuner for vm.swappiness."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from rpk.tune.plan import Proposal

@@ -1,7 +1,5 @@
 """The table of all tuners, in execution order: prerequisites come first."""
 
-from __future__ import annotations
-
 from rpk.tune.tuners import (
     aio_events,
     ballast_file,
