@@ -97,7 +97,7 @@ class Call:
         self.body = body
         self.timeout_s = timeout_s
 
-    def __await__(self) -> Generator["Call", Response, Response]:
+    def __await__(self) -> Generator[Call, Response, Response]:
         """Yield the request to the worker, which resumes the coroutine with the response."""
         return (yield self)
 

@@ -13,7 +13,7 @@ from tests.support.machines import clone, servers
 from tests.support.machines.workstation import Workstation
 
 
-def _figures(deployment: "subprocess.Popen[str]") -> dict[str, float]:
+def _figures(deployment: subprocess.Popen[str]) -> dict[str, float]:
     """Return the times that `make deploy` prints. A stage that the upgrade repeats has bootstrap's time."""
     output = deployment.communicate()[0]
     if deployment.returncode or "Not fully tuned" in output:

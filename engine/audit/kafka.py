@@ -156,7 +156,7 @@ def attach(log: AuditLog, services: Services, unwrapped: DispatchTable) -> None:
 
 
 def _login_recorder(log: AuditLog) -> Callable[[KafkaConnection, str, str, str], None]:
-    def record(connection: "KafkaConnection", user: str, mechanism: str, error: str) -> None:
+    def record(connection: KafkaConnection, user: str, mechanism: str, error: str) -> None:
         principal = f"User:{user[:300]}"
         if log.rules.records(AUTHENTICATE, principal):
             session = connection.session
@@ -172,7 +172,7 @@ def _login_recorder(log: AuditLog) -> Callable[[KafkaConnection, str, str, str],
 
 
 def _audited_cold_handler(log: AuditLog) -> Callable[[ColdApi, Any, RequestContext], Any]:
-    async def serve(api: ColdApi, request: Any, context: "RequestContext") -> Body:  # noqa: ANN401 - decoded
+    async def serve(api: ColdApi, request: Any, context: RequestContext) -> Body:  # noqa: ANN401 - decoded
         kind, activity = EVENT_TYPES.get(ApiKey(api.key), ("", OTHER))
         session = context.session
         if not log.rules.records(kind, str(session.principal)):
@@ -248,7 +248,7 @@ def _by_outcome(resources: Names, body: Body) -> dict[str, list[tuple[str, str]]
 async def record_topic(
     log: AuditLog,
     services: Services,
-    context: "tuple[str, Any]",
+    context: tuple[str, Any],
     key: ApiKey,
     topic: str | None,
     error: str,
@@ -396,7 +396,7 @@ def _audited_hot_api(log: AuditLog, api: Api) -> Api:
     handler, (topics_of, operation) = api.handle, names
     kind, activity = EVENT_TYPES[ApiKey(api.key)]
 
-    def record(call: "Call") -> None:
+    def record(call: Call) -> None:
         client = _client(call.client_id, call.session)
         permissions = call.connection.permissions
         allowed: dict[bool, list[tuple[str, str]]] = {True: [], False: []}
@@ -408,7 +408,7 @@ def _audited_hot_api(log: AuditLog, api: Api) -> Api:
             error = ErrorCode.TOPIC_AUTHORIZATION_FAILED.name
             _record_events(log, api, activity, client, tuple(allowed[False]), error)
 
-    async def wait_and_handle(call: "Call") -> None:
+    async def wait_and_handle(call: Call) -> None:
         if not await log.wait_for_space():
             call.close(QUEUE_FULL_MESSAGE)
             return
@@ -420,7 +420,7 @@ def _audited_hot_api(log: AuditLog, api: Api) -> Api:
             if not isinstance(error, CloseConnection | DecodeError):
                 raise
 
-    def handle(call: "Call") -> None:
+    def handle(call: Call) -> None:
         if not log.rules.records(kind, str(call.session.principal)):
             handler(call)
         elif log.full and log.rules.rejects:

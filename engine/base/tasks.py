@@ -15,7 +15,7 @@ IDLE_TASKS_MAX = 256
 """The most idle tasks that a `TaskPool` keeps. Each takes about 1 KiB."""
 
 
-async def end_tasks(*tasks: "asyncio.Future[Any] | None") -> None:
+async def end_tasks(*tasks: asyncio.Future[Any] | None) -> None:
     """Cancel each task in turn and wait for it to end, skipping None. Raises the error of a task that had failed."""
     for task in tasks:
         if task is not None:
@@ -24,7 +24,7 @@ async def end_tasks(*tasks: "asyncio.Future[Any] | None") -> None:
                 await task
 
 
-def settle(future: "asyncio.Future[_T]", result: _T) -> None:
+def settle(future: asyncio.Future[_T], result: _T) -> None:
     """Set the future's result, unless it is already done or cancelled."""
     if not future.done():
         future.set_result(result)
@@ -76,7 +76,7 @@ class TaskSet:
     def __len__(self) -> int:
         return len(self._tasks)
 
-    def spawn(self, coroutine: Coroutine[Any, Any, _T], name: str | None = None) -> "asyncio.Task[_T]":
+    def spawn(self, coroutine: Coroutine[Any, Any, _T], name: str | None = None) -> asyncio.Task[_T]:
         """Run a coroutine as a task of this set. The event loop logs an error that nothing retrieves."""
         task = asyncio.get_running_loop().create_task(coroutine, name=name)
         self._tasks.add(task)
@@ -117,7 +117,7 @@ class TaskPool:
 
     __slots__ = ("_context", "_idle", "_loop", "_tasks")
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, tasks: "set[asyncio.Task[None]]") -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, tasks: set[asyncio.Task[None]]) -> None:
         """The pool keeps its tasks, idle ones included, in `tasks`. The caller cancels them at shutdown."""
         self._loop = loop
         self._tasks = tasks
@@ -171,7 +171,7 @@ class TaskPool:
 
 
 @coroutine
-def _resume(job: Coroutine[Any, Any, None], awaited: object) -> Generator[object, None, None]:
+def _resume(job: Coroutine[Any, Any, None], awaited: object) -> Generator[object]:
     """Continue, in the current task, a job that suspended on `awaited` outside any task."""
     with suppress(StopIteration):
         if isinstance(awaited, asyncio.Future) and awaited.done():  # saves a loop iteration

@@ -29,7 +29,7 @@ class CertificateRule:
     """Case conversion: L (lower), U (upper) or empty (none)."""
 
     @classmethod
-    def parse(cls, text: str) -> "CertificateRule":
+    def parse(cls, text: str) -> CertificateRule:
         """Parse a rule. Raises ValueError with the reason if it is invalid."""
         if text.strip() == DEFAULT:
             return cls()

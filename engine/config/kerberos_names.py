@@ -25,7 +25,7 @@ class KerberosName:
     realm: str
 
     @classmethod
-    def parse(cls, text: str) -> "KerberosName":
+    def parse(cls, text: str) -> KerberosName:
         """Split a principal into components and realm. Accepts any string."""
         name, _, realm = text.rpartition("@")
         return cls(tuple(name.split("/")), realm)
@@ -45,7 +45,7 @@ class KerberosRule:
     case: str = ""
 
     @classmethod
-    def parse(cls, text: str) -> "KerberosRule":
+    def parse(cls, text: str) -> KerberosRule:
         """Parse a rule. Raises ValueError with the reason if it is invalid."""
         if text == "DEFAULT":
             return cls()

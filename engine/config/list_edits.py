@@ -26,7 +26,7 @@ class ListEdit:
     """Items, or only their keys."""
 
     @classmethod
-    def between(cls, name: str, before: object, after: object) -> "ListEdit":
+    def between(cls, name: str, before: object, after: object) -> ListEdit:
         """Return the edit that turns one value of the list into another."""
         old, new = _by_key(name, before), _by_key(name, after)
         return cls(

@@ -44,7 +44,7 @@ class PrincipalMapping:
     """Case conversion: L (lower), U (upper) or empty (none)."""
 
     @classmethod
-    def parse(cls, text: str) -> "PrincipalMapping":
+    def parse(cls, text: str) -> PrincipalMapping:
         """Parse a mapping. Raises ValueError with the reason if it is invalid."""
         match = _SHAPE.fullmatch(text)
         if match is None:

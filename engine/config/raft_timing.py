@@ -40,7 +40,7 @@ class RaftTiming:
             f"{HEARTBEAT_INTERVAL} ({self.heartbeat_interval_ms}): set both in one change"
         )
 
-    def before(self, target: "RaftTiming") -> "RaftTiming":
+    def before(self, target: RaftTiming) -> RaftTiming:
         """Return the timing to use while a change propagates: the longer election timeout and the shorter
         heartbeat interval.
         """

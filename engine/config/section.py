@@ -124,7 +124,7 @@ class Section:
             raise self.invalid(name, f"must be a boolean, not {_type_name(value)}", "use true or false")
         return flag
 
-    def section(self, name: str) -> "Section | None":
+    def section(self, name: str) -> Section | None:
         """Return the mapping under `name`, or None if it is absent or null."""
         value = self.raw(name)
         if value is None:
@@ -135,7 +135,7 @@ class Section:
             )
         return Section(value, self.key(name), self._remarks)
 
-    def sections(self, name: str, *, count_max: int = 64) -> "list[Section] | None":
+    def sections(self, name: str, *, count_max: int = 64) -> list[Section] | None:
         """Return the list of mappings under `name`, or None if it is absent. A single mapping counts as a
         list of one.
         """

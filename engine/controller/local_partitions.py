@@ -44,7 +44,7 @@ class ControllerLog:
         self.on_change: Callable[[], None] | None = None
         self._use(partition)
 
-    def reopen(self, storage: "Storage") -> None:
+    def reopen(self, storage: Storage) -> None:
         """Continue on an empty log, after the old one was discarded. Raises `StorageError` or OSError."""
         self._use(_open_partition(storage, self._clock, replicated=True, leader_epoch=0))
 
@@ -115,7 +115,7 @@ class ControllerLog:
 
 
 def open_controller_log(
-    storage: "Storage",
+    storage: Storage,
     clock: Clock,
     loop: asyncio.AbstractEventLoop,
     *,
@@ -133,14 +133,14 @@ def open_controller_log(
     )
 
 
-async def create_controller_log(storage: "Storage") -> None:
+async def create_controller_log(storage: Storage) -> None:
     """Create the log if it is missing, so that opening it does not block. Raises OSError."""
     if CONTROLLER_LOG_ID not in storage.logs:
         await storage.make_log_directory(CONTROLLER_LOG_ID, CONTROLLER_PARTITION)
         storage.create_log(CONTROLLER_LOG_ID, CONTROLLER_PARTITION, CONTROLLER_CONFIG, has_directory=True)
 
 
-def _open_partition(storage: "Storage", clock: Clock, *, replicated: bool, leader_epoch: int) -> Partition:
+def _open_partition(storage: Storage, clock: Clock, *, replicated: bool, leader_epoch: int) -> Partition:
     log = storage.logs.get(CONTROLLER_LOG_ID)
     if log is None:
         log = storage.create_log(CONTROLLER_LOG_ID, CONTROLLER_PARTITION, CONTROLLER_CONFIG)
@@ -157,14 +157,14 @@ def _open_partition(storage: "Storage", clock: Clock, *, replicated: bool, leade
     )
 
 
-def was_in_group(storage: "Storage", log_id: int) -> bool:
+def was_in_group(storage: Storage, log_id: int) -> bool:
     """Return whether a log on disk is, or was, a replica of a Raft group."""
     return bool(storage.key_value.items(log_id))
 
 
 async def join_group(
     log: ControllerLog,
-    groups: "GroupManager",
+    groups: GroupManager,
     *,
     voters: Sequence[int],
     learners: Sequence[int] = (),
@@ -191,7 +191,7 @@ async def join_group(
 class LocalPartitions:
     """The `PartitionBackend` over this shard's `PartitionManager`."""
 
-    def __init__(self, manager: PartitionManager, storage: "Storage | None" = None) -> None:
+    def __init__(self, manager: PartitionManager, storage: Storage | None = None) -> None:
         """`storage` is needed where partitions may have other replicas."""
         self._manager = manager
         self._storage = storage

@@ -55,13 +55,13 @@ _KINDS = {
 class RemoteController:
     """The RPC implementation of `Remote`, and the handlers that serve it."""
 
-    def __init__(self, network: "RpcNetwork") -> None:
+    def __init__(self, network: RpcNetwork) -> None:
         self._network = network
         self._controller: Controller | None = None
         self.before_join: Callable[[], Awaitable[None]] | None = None
         """Awaited before another broker is registered: an unreplicated controller log becomes a Raft group. Raises OperatingError."""
 
-    def serve(self, controller: "Controller") -> None:
+    def serve(self, controller: Controller) -> None:
         """Register the RPC handlers, which pass commands to `controller`."""
         self._controller = controller
         Method.SUBMIT_COMMAND.serve(self._network, self._submit)
@@ -117,7 +117,7 @@ class RemoteController:
     async def _call(
         self,
         node_id: int,
-        method: "Call[CommandRequest, CommandResponse]",
+        method: Call[CommandRequest, CommandResponse],
         command: Command,
         timeout_ms: int,
     ) -> Decision:
@@ -153,7 +153,7 @@ class RemoteController:
         )
 
     async def _register(self, _sender: int, request: CommandRequest) -> CommandResponse:
-        async def admit(controller: "Controller", command: Command) -> Decision:
+        async def admit(controller: Controller, command: Command) -> Decision:
             if not isinstance(command, RegisterBroker):
                 raise BadCommand("only a registration is accepted here")
             if self.before_join is not None:
@@ -163,7 +163,7 @@ class RemoteController:
         return await self._respond(request, admit)
 
     async def _respond(
-        self, request: CommandRequest, execute: "Callable[[Controller, Command], Awaitable[Decision]]"
+        self, request: CommandRequest, execute: Callable[[Controller, Command], Awaitable[Decision]]
     ) -> CommandResponse:
         data = request.command
         command = await _run(partial(decode_command, data), takes_long=len(data) > BYTES_MAX)

@@ -86,10 +86,10 @@ def _snapshot(records: Sequence[Record]) -> list[Encoded]:
 @dataclass(slots=True)
 class _Job:
     command: Command
-    response: "asyncio.Future[Decision]"
+    response: asyncio.Future[Decision]
 
 
-def _ignore_result(response: "asyncio.Future[Decision]") -> None:
+def _ignore_result(response: asyncio.Future[Decision]) -> None:
     """Retrieve the exception, so that asyncio does not report it."""
     if not response.cancelled():
         response.exception()

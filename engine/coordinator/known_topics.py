@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class ControllerTopics:
     """The `Topics` implementation that reads the controller's metadata."""
 
-    def __init__(self, controller: "Controller") -> None:
+    def __init__(self, controller: Controller) -> None:
         self._controller = controller
 
     @property
@@ -40,7 +40,7 @@ class ControllerTopics:
         return 0 if topic is None else topic.count_initial_partitions()
 
 
-async def create_topics(controller: "Controller", topics: Sequence[InternalTopicSpec]) -> str:
+async def create_topics(controller: Controller, topics: Sequence[InternalTopicSpec]) -> str:
     """Create the internal topics of a streams group. Return an error message, or "" on success."""
     new_topics = [
         NewTopic(

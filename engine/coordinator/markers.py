@@ -101,7 +101,7 @@ class MarkerWriter:
             for future in pending
         ]
 
-    def _append(self, marker: Marker) -> "asyncio.Future[ErrorCode]":
+    def _append(self, marker: Marker) -> asyncio.Future[ErrorCode]:
         loop = asyncio.get_running_loop()
         done: asyncio.Future[ErrorCode] = loop.create_future()
         partition = self._partitions.leader_of_log(marker.log_id)
@@ -126,7 +126,7 @@ class MarkerWriter:
         return done
 
     async def _end_offsets(
-        self, partition: int, marker: Marker, committed: "asyncio.Future[ErrorCode]"
+        self, partition: int, marker: Marker, committed: asyncio.Future[ErrorCode]
     ) -> ErrorCode:
         epoch_end = marker.producer_epoch + (marker.transaction_version < FENCING_VERSION)
         ended = await self._groups.end_transaction(

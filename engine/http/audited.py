@@ -50,10 +50,10 @@ class AuditMiddleware:
 
     def __init__(
         self,
-        app: "ASGIApp",
+        app: ASGIApp,
         audit: RequestAudit,
         public: Collection[str],
-        refused: "Callable[[str], ASGIApp]",
+        refused: Callable[[str], ASGIApp],
     ) -> None:
         """`public` lists the unaudited paths; `refused` builds a 503 response from a message."""
         self._app = app
@@ -61,7 +61,7 @@ class AuditMiddleware:
         self._public = public
         self._refused = refused
 
-    async def __call__(self, scope: "Scope", receive: "Receive", send: "Send") -> None:
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         path = scope["path"]
         if path in self._public:
             await self._app(scope, receive, send)
@@ -73,7 +73,7 @@ class AuditMiddleware:
             return
         status = 500
 
-        async def capture_status(message: "Message") -> None:
+        async def capture_status(message: Message) -> None:
             nonlocal status
             if message["type"] == "http.response.start":
                 status = message["status"]
@@ -88,7 +88,7 @@ class AuditMiddleware:
                     note(describe_for_audit(scope, status))
 
 
-def describe_for_audit(scope: "Scope", status: int) -> AuditedRequest:
+def describe_for_audit(scope: Scope, status: int) -> AuditedRequest:
     """Describe a request and its response status for the audit log."""
     host, port = (scope.get("client") or ("unknown", 0))[:2]
     return AuditedRequest(

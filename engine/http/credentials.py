@@ -33,7 +33,7 @@ class Credentials(NamedTuple):
     is_token: bool
     text: bytes
 
-    async def user(self, users: CredentialVerifier, scope: "Scope") -> str:
+    async def user(self, users: CredentialVerifier, scope: Scope) -> str:
         """Authenticate and return the user. Raises ValueError if malformed, `LoginFailed`, `LoginPostponed`."""
         if self.is_token:
             return await users.authenticate_token(self.text.decode("ascii"))
@@ -46,7 +46,7 @@ class Credentials(NamedTuple):
         return name
 
 
-def credentials(scope: "Scope", *, tokens: bool) -> Credentials | None:
+def credentials(scope: Scope, *, tokens: bool) -> Credentials | None:
     """Return the request's Basic credentials, or its bearer token if `tokens` is set.
 
     Other schemes are ignored, because they may be intended for a reverse proxy.

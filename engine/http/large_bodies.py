@@ -68,7 +68,7 @@ class _LargeResponse(Response):
     """A response that is sent in chunks, because the transport would buffer a whole body without waiting."""
 
     def __init__(
-        self, body: bytes, media_type: str, sending: "dict[_LargeResponse, Scope]", freed: asyncio.Event
+        self, body: bytes, media_type: str, sending: dict[_LargeResponse, Scope], freed: asyncio.Event
     ) -> None:
         super().__init__(body, media_type=media_type)
         self._sending = sending

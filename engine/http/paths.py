@@ -12,7 +12,7 @@ COPIES = "engine.copies"
 """Scope key of a list of the scope's copies, in which outer middleware finds the route and the user."""
 
 
-def decoded_segments(scope: "Scope") -> list[str]:
+def decoded_segments(scope: Scope) -> list[str]:
     """Split the path, then decode each segment. Raises `ValueError` for invalid UTF-8 or a null byte."""
     raw = (scope.get("raw_path") or scope["path"].encode()).partition(b"?")[0]
     try:
@@ -24,12 +24,12 @@ def decoded_segments(scope: "Scope") -> list[str]:
     return [segment.replace("/", SLASH) for segment in segments]
 
 
-def with_segments(scope: "Scope", segments: list[str]) -> "Scope":
+def with_segments(scope: Scope, segments: list[str]) -> Scope:
     """Return a copy of the scope whose path consists of `segments`."""
     return with_path({**scope, "raw_path": None}, "/" + "/".join(segments))
 
 
-def with_path(scope: "Scope", path: str) -> "Scope":
+def with_path(scope: Scope, path: str) -> Scope:
     """Return a copy of the scope that is routed by `path`."""
     copy = {**scope, "path": path}
     if COPIES in scope:

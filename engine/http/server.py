@@ -100,7 +100,7 @@ class HttpServer:
             host, port = sock.getsockname()[:2]
             self.addresses.append((host, port))
 
-    def serve_lazily(self, build: "Callable[[], ASGIApp]") -> None:
+    def serve_lazily(self, build: Callable[[], ASGIApp]) -> None:
         """Start serving at the first connection or after `PRELOAD_AFTER_S`. `build` creates the application in a
         thread.
         """
@@ -113,7 +113,7 @@ class HttpServer:
         if not task.cancelled() and task.exception() is not None:
             logger.error("%s: cannot start", self._name, exc_info=task.exception())
 
-    async def _start(self, build: "Callable[[], ASGIApp]") -> None:
+    async def _start(self, build: Callable[[], ASGIApp]) -> None:
         loop = asyncio.get_running_loop()
         self._first_connection = asyncio.Event()
         for sock, _ in self._sockets:
@@ -128,7 +128,7 @@ class HttpServer:
         app = await loop.run_in_executor(None, self._load, build)
         await self._serve(app)
 
-    def _load(self, build: "Callable[[], ASGIApp]") -> "ASGIApp":
+    def _load(self, build: Callable[[], ASGIApp]) -> ASGIApp:
         """Import the HTTP library and build the application. Runs in a thread to keep the loop responsive."""
         import engine.http.protocol  # noqa: F401 - loads uvicorn for `_serve`
         from engine.http.guard import Guard
@@ -140,7 +140,7 @@ class HttpServer:
     def _resolve_own_name(self) -> None:
         self._hosts.add(socket.getfqdn())
 
-    async def _serve(self, app: "ASGIApp") -> None:
+    async def _serve(self, app: ASGIApp) -> None:
         from uvicorn import Config
         from uvicorn.server import ServerState
 

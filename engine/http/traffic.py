@@ -17,13 +17,13 @@ _REQUEST = "engine.traffic"
 """Scope key of the `_Request`."""
 
 
-def counted(build: "Callable[[], ASGIApp]", table: TrafficTable, service: str) -> "Callable[[], ASGIApp]":
+def counted(build: Callable[[], ASGIApp], table: TrafficTable, service: str) -> Callable[[], ASGIApp]:
     """Wrap a factory for `HttpServer.serve_lazily`, so that its application's requests are counted."""
 
-    def build_counted() -> "ASGIApp":
+    def build_counted() -> ASGIApp:
         app = build()
 
-        async def serve(scope: "Scope", receive: "Receive", send: "Send") -> None:
+        async def serve(scope: Scope, receive: Receive, send: Send) -> None:
             await _Request(table, service, scope, receive, send).serve(app)
 
         return serve
@@ -31,7 +31,7 @@ def counted(build: "Callable[[], ASGIApp]", table: TrafficTable, service: str) -
     return build_counted
 
 
-async def timed(scope: "Scope", work: Awaitable[T]) -> T:
+async def timed(scope: Scope, work: Awaitable[T]) -> T:
     """Await `work`, and charge its event loop time to the request. Each task of a request needs this once."""
     request = scope.get(_REQUEST)
     result: T = await (work if request is None else request.timed(work))
@@ -41,9 +41,7 @@ async def timed(scope: "Scope", work: Awaitable[T]) -> T:
 class _Request:
     """One request. It is counted when it ends, and a stream also with each chunk."""
 
-    def __init__(
-        self, table: TrafficTable, service: str, scope: "Scope", receive: "Receive", send: "Send"
-    ) -> None:
+    def __init__(self, table: TrafficTable, service: str, scope: Scope, receive: Receive, send: Send) -> None:
         self._table = table
         self._service = service
         self._scope = scope
@@ -56,7 +54,7 @@ class _Request:
     def timed(self, work: Awaitable[object]) -> LoopTime:
         return LoopTime(work, self._table.now, self._count_step)
 
-    async def serve(self, app: "ASGIApp") -> None:
+    async def serve(self, app: ASGIApp) -> None:
         self._scope[COPIES], self._scope[_REQUEST] = self._copies, self
         try:
             await self.timed(app(self._scope, self._count_received, self._count_sent))
@@ -66,12 +64,12 @@ class _Request:
             self._copies.clear()
             del self._scope[_REQUEST]
 
-    async def _count_received(self) -> "Message":
+    async def _count_received(self) -> Message:
         message = await self._receive()
         self._received_bytes += len(message.get("body", b""))
         return message
 
-    async def _count_sent(self, message: "Message") -> None:
+    async def _count_sent(self, message: Message) -> None:
         self._sent_bytes += len(message.get("body", b""))
         if message.get("more_body"):
             self._flush()
@@ -94,7 +92,7 @@ class _Request:
         return usage
 
 
-def _route_name(scope: "Scope") -> str:
+def _route_name(scope: Scope) -> str:
     """Return the method and path pattern."""
     route, method = scope.get("route"), scope["method"]
     return f"{method} {route.path_format}" if route and method in route.methods else "other"

@@ -17,7 +17,7 @@ def stored_host(text: str) -> str:
         return text
 
 
-def acl_filter(message: "DescribeAclsRequest | DeleteAclsRequest.Filters") -> AclFilter:
+def acl_filter(message: DescribeAclsRequest | DeleteAclsRequest.Filters) -> AclFilter:
     return AclFilter(
         resource_type=message.resource_type_filter,
         resource_name=message.resource_name_filter,

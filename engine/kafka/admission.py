@@ -27,14 +27,14 @@ if TYPE_CHECKING:
 class AdmissionHook:
     """Passes batches through their topic's on-write transform, or validates imported ones. Event loop thread only."""
 
-    def __init__(self, transform: "Admit", worker: "BatchWorker") -> None:
+    def __init__(self, transform: Admit, worker: BatchWorker) -> None:
         self._transform = transform
         self._worker = worker
         self.topics: frozenset[object] = frozenset()
         """The names and ids of the topics that need an admission."""
         self.validator: ProduceHook | None = None
 
-    def begin(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> bool:
+    def begin(self, call: Call, request: ProduceRequest, append: Callable[[], None]) -> bool:
         """Take over a request that has such a topic. The connection's next request waits for it."""
         for name, topic_id, _ in request.topics:
             if (name or topic_id) in self.topics:
@@ -43,7 +43,7 @@ class AdmissionHook:
                 return True
         return self.validator is not None and self.validator.begin(call, request, append)
 
-    async def _admit_all(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> None:
+    async def _admit_all(self, call: Call, request: ProduceRequest, append: Callable[[], None]) -> None:
         try:
             for _, partition, batches, at in list(served(call, request)):
                 index, records = batches[at]
@@ -56,7 +56,7 @@ class AdmissionHook:
             call.close("internal error in PRODUCE")
             raise
 
-    async def _admit(self, call: "Call", partition: "Partition", records: Batch) -> CheckedBatch:
+    async def _admit(self, call: Call, partition: Partition, records: Batch) -> CheckedBatch:
         if partition.config.is_importing:
             if is_run(records):
                 return await self._import(call, partition.topic_partition.topic, records)
@@ -66,7 +66,7 @@ class AdmissionHook:
         await self._worker.run(call.connection, partial(run_check, check))
         return checked
 
-    async def _import(self, call: "Call", topic: str, records: Batch) -> CheckedBatch:
+    async def _import(self, call: Call, topic: str, records: Batch) -> CheckedBatch:
         rejected = CheckedBatch(records)
         permissions = call.connection.permissions
         if permissions.is_outdated and not permissions.may(Operation.ALTER, Resource.TOPIC, topic):
@@ -91,7 +91,7 @@ class AdmissionHook:
             return rejected
 
     async def admit_internal(
-        self, partition: "Partition", records: Batch, version: int, owner: object
+        self, partition: Partition, records: Batch, version: int, owner: object
     ) -> CheckedBatch:
         """Transform and validate a batch of the HTTP Proxy or of another part of the broker."""
         checked, config = await self._transform(partition, records, version, owner), partition.config
@@ -111,8 +111,8 @@ class AdmissionHook:
         return checked
 
     async def refusal(
-        self, topic: str, config: "TopicConfig", records: Sequence[NewRecord], worker: "BatchWorker"
-    ) -> "RecordError | None":
+        self, topic: str, config: TopicConfig, records: Sequence[NewRecord], worker: BatchWorker
+    ) -> RecordError | None:
         """Validate records, unless `admit_internal` will validate their transformed form."""
         if self.validator is None or config.admission:
             return None

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 async def alter(
-    services: "Services", resources: Sequence[tuple[int, TopicConfigChanges]], *, validate_only: bool
+    services: Services, resources: Sequence[tuple[int, TopicConfigChanges]], *, validate_only: bool
 ) -> list[Mapping[str, object]]:
     """Apply each (resource type, changes) pair and return the responses in order. Duplicates get INVALID_REQUEST."""
     controller = services.controller
@@ -55,7 +55,7 @@ async def alter(
 
 
 async def _alter_group(
-    services: "Services", changes: TopicConfigChanges, *, validate_only: bool
+    services: Services, changes: TopicConfigChanges, *, validate_only: bool
 ) -> tuple[ErrorCode, str | None]:
     try:
         command = AlterGroupConfigs(groups=(changes,), validate_only=validate_only)

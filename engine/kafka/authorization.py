@@ -46,7 +46,7 @@ GROUPS_PER_ITERATION = 20
 """Number of groups of an OffsetFetch request that are served per event loop iteration."""
 
 
-def serve(api: ColdApi, request: "Message", context: RequestContext) -> Awaitable[Body]:
+def serve(api: ColdApi, request: Message, context: RequestContext) -> Awaitable[Body]:
     """Authorize the request, run the handler on the authorized part, and return the response body."""
     if not context.permissions.limited:
         return api.handle(request, context)
@@ -115,7 +115,7 @@ def require_on_each(
     response_field: str,
     build_item_error: ErrorBuilder,
     *,
-    name: "Callable[[Any, RequestContext], str | None]" = lambda item, _context: item.name,
+    name: Callable[[Any, RequestContext], str | None] = lambda item, _context: item.name,
     or_cluster: bool = False,
 ) -> Rule:
     """Return a rule that authorizes each item of the list `request_field` separately.

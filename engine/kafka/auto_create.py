@@ -22,12 +22,12 @@ logger = logging.getLogger(__name__)
 TIMEOUT_MS = 5_000
 
 
-def is_enabled(services: "Services") -> bool:
+def is_enabled(services: Services) -> bool:
     return services.cluster_config.get("auto_create_topics_enabled") is True
 
 
 async def create_missing(
-    services: "Services", permissions: "Permissions", names: Collection[str], session: "Session | None" = None
+    services: Services, permissions: Permissions, names: Collection[str], session: Session | None = None
 ) -> Mapping[str, ErrorCode]:
     """Create the topics that the client may create, except internal ones; returns the errors by name."""
     controller, user = services.controller, permissions.principal.removeprefix("User:")
@@ -40,7 +40,7 @@ async def create_missing(
 
 
 async def _create_permitted(
-    services: "Services", permissions: "Permissions", names: Collection[str], session: "Session | None"
+    services: Services, permissions: Permissions, names: Collection[str], session: Session | None
 ) -> Mapping[str, ErrorCode]:
     allowed = [
         name
@@ -55,7 +55,7 @@ async def _create_permitted(
         return {**refused, **await _create(services, allowed)} if allowed else refused
 
 
-async def _create(services: "Services", names: list[str]) -> "Mapping[str, ErrorCode]":
+async def _create(services: Services, names: list[str]) -> Mapping[str, ErrorCode]:
     """Create the topics, except internal ones; returns the errors by name."""
     controller = services.controller
     refused: dict[str, ErrorCode] = {}

@@ -162,7 +162,7 @@ class BrokerConfigRefused(Exception):
 
 
 async def alter_brokers(
-    services: "Services", update: TopicConfigChanges, *, validate_only: bool
+    services: Services, update: TopicConfigChanges, *, validate_only: bool
 ) -> tuple[ErrorCode, str | None]:
     """Atomically set and unset configs of one broker, or of all brokers if the resource name is empty."""
     reasons = dict.fromkeys(
@@ -209,7 +209,7 @@ def _parse_changes(update: TopicConfigChanges) -> tuple[dict[str, str | None], s
 
 def _cluster_wide_changes(
     to_set: Mapping[str, str | None], removed: set[str]
-) -> tuple[dict[str, "PropertyValue"], list[str]]:
+) -> tuple[dict[str, PropertyValue], list[str]]:
     values, removes, errors = check_change(
         {BROKER_CONFIGS[name].property: value for name, value in to_set.items()},
         sorted(BROKER_CONFIGS[name].property for name in removed),
@@ -222,7 +222,7 @@ def _cluster_wide_changes(
 
 
 def _broker_override_edits(
-    services: "Services", broker: str, to_set: Mapping[str, str | None], removed: set[str]
+    services: Services, broker: str, to_set: Mapping[str, str | None], removed: set[str]
 ) -> list[ListEdit]:
     """Return the edit of `broker_overrides` for one broker, if one is needed. A cluster-wide config may only be set
     to its current value.

@@ -27,7 +27,7 @@ SECONDS_MAX = 30.0
 """Timeout for mapping the subject to a user, after which the client is disconnected."""
 
 
-def identify(connection: "KafkaConnection", users: "MappedNames", certificate: bytes | None) -> None:
+def identify(connection: KafkaConnection, users: MappedNames, certificate: bytes | None) -> None:
     """Pause reading from a new connection until the client's DER certificate has been mapped to a user."""
     connection.require_login()  # serve no requests even if reading resumes early
     connection.pause_reading_for(SECONDS_MAX + 1)
@@ -37,14 +37,14 @@ def identify(connection: "KafkaConnection", users: "MappedNames", certificate: b
     task.add_done_callback(services.tasks.discard)
 
 
-def _audit_login(connection: "KafkaConnection", user: str, error: str) -> None:
+def _audit_login(connection: KafkaConnection, user: str, error: str) -> None:
     """Report the authentication result to the audit log, if it records logins."""
     logins = connection.services.logins
     if logins is not None and logins.on_login is not None:
         logins.on_login(connection, user, MECHANISM, error)
 
 
-async def _identify(connection: "KafkaConnection", users: "MappedNames", certificate: bytes | None) -> None:
+async def _identify(connection: KafkaConnection, users: MappedNames, certificate: bytes | None) -> None:
     if not certificate:
         connection.close_for("the listener requires a client certificate, and none was presented")
         return

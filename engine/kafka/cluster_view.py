@@ -22,7 +22,7 @@ class BrokerAddress(NamedTuple):
     rack: str | None
 
 
-def brokers_of(services: "Services", listener: str) -> list[BrokerAddress]:
+def brokers_of(services: Services, listener: str) -> list[BrokerAddress]:
     """Return all brokers that have the listener, ordered by node id. This broker is listed with its current address.
 
     Listeners that this broker advertises at the same address stand in for each other on brokers that have only one.
@@ -44,7 +44,7 @@ def brokers_of(services: "Services", listener: str) -> list[BrokerAddress]:
     return addresses
 
 
-def live_brokers(services: "Services", listener: str) -> list[BrokerAddress]:
+def live_brokers(services: Services, listener: str) -> list[BrokerAddress]:
     """Return the live brokers that have the listener. Kafka also omits fenced brokers, since clients connect
     to any listed one.
 
@@ -58,7 +58,7 @@ def live_brokers(services: "Services", listener: str) -> list[BrokerAddress]:
     return live if 2 * len(live) > len(all_brokers) else all_brokers
 
 
-def controller_of(services: "Services") -> int:
+def controller_of(services: Services) -> int:
     """Return the controller id for clients: the controller leader if it is alive, otherwise this broker.
 
     Every broker forwards controller requests, and waits if there is no leader.
@@ -67,7 +67,7 @@ def controller_of(services: "Services") -> int:
     return leader if leader >= 0 and services.controller.is_running(leader) else services.node_id
 
 
-def alive_nodes(controller: "Controller") -> frozenset[int]:
+def alive_nodes(controller: Controller) -> frozenset[int]:
     """Return the brokers that may be reported as leaders and in-sync replicas.
 
     An isolated broker includes all brokers, and so reports the last known leaders: clients may still reach them.
@@ -78,10 +78,10 @@ def alive_nodes(controller: "Controller") -> frozenset[int]:
 
 
 def partition_entries(
-    controller: "Controller",
-    topic: "TopicMetadata",
+    controller: Controller,
+    topic: TopicMetadata,
     reachable: frozenset[int],
-    partitions: "Iterable[PartitionMetadata] | None" = None,
+    partitions: Iterable[PartitionMetadata] | None = None,
     alive: frozenset[int] | None = None,
 ) -> list[dict[str, object]]:
     """Partitions of `topic` (all, or those given) with the fields that Metadata and DescribeTopicPartitions share.
@@ -123,6 +123,6 @@ def partition_entries(
     return entries
 
 
-def _expected_leader(controller: "Controller", partition: "PartitionMetadata") -> int:
+def _expected_leader(controller: Controller, partition: PartitionMetadata) -> int:
     """Return the preferred leader, or -1 if that is this broker, which knows that it does not lead yet."""
     return -1 if partition.leader == controller.node_id else partition.leader

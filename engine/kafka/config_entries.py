@@ -50,13 +50,13 @@ class ConfigEntry:
 class TopicEntries:
     """The topic configs of one response. Topics share their equal entries, which are most of them."""
 
-    def __init__(self, controller: "Controller", cluster: Mapping[str, object]) -> None:
+    def __init__(self, controller: Controller, cluster: Mapping[str, object]) -> None:
         """`cluster` holds the effective, typed cluster properties."""
         self._controller = controller
         self._cluster = cluster
         self._entries: dict[tuple[str, str | None], ConfigEntry] = {}
 
-    def of(self, topic: "TopicMetadata") -> list[ConfigEntry]:
+    def of(self, topic: TopicMetadata) -> list[ConfigEntry]:
         """Return a topic's configs in the order of `TOPIC_PROPERTIES`.
 
         Unset configs are included, because clients look a config up before they set it. Values are never null, and
@@ -99,7 +99,7 @@ class TopicEntries:
         )
 
 
-def on_write_entries(topic: str, controller: "Controller") -> Iterator[ConfigEntry]:
+def on_write_entries(topic: str, controller: Controller) -> Iterator[ConfigEntry]:
     """Yield the entry that identifies a topic's on-write transform, if it has one."""
     if (transform := controller.state.transforms.on_write(topic)) is not None:
         yield _static_entry(
@@ -110,7 +110,7 @@ def on_write_entries(topic: str, controller: "Controller") -> Iterator[ConfigEnt
 
 
 def group_entries(
-    overrides: Mapping[str, str], controller: "Controller", cluster: Mapping[str, object]
+    overrides: Mapping[str, str], controller: Controller, cluster: Mapping[str, object]
 ) -> Iterator[ConfigEntry]:
     """Yield a group's configs, given its overrides and the effective cluster properties."""
     for name, entry in GROUP_PROPERTIES.items():
@@ -134,7 +134,7 @@ def group_entries(
 
 
 def _synonyms(
-    entry: TopicProperty, override: str | None, controller: "Controller", cluster: Mapping[str, object]
+    entry: TopicProperty, override: str | None, controller: Controller, cluster: Mapping[str, object]
 ) -> Iterator[tuple[str, str, int]]:
     if override is not None:
         yield entry.name, override, SOURCE_TOPIC
@@ -148,7 +148,7 @@ def _synonyms(
     yield entry.cluster_default, effective, SOURCE_CLUSTER if is_set else SOURCE_DEFAULT
 
 
-def broker_entries(services: "Services") -> Iterator[ConfigEntry]:
+def broker_entries(services: Services) -> Iterator[ConfigEntry]:
     """Yield this broker's configs under their Kafka names. Read-only cluster properties are changed through
     the Admin API.
     """
@@ -200,7 +200,7 @@ def _static_entry(name: str, value: str, documentation: str, kind: str = "string
 
 
 def _cluster_entry(
-    services: "Services", controller: "Controller", name: str, config: BrokerConfig, *, is_overridden: bool
+    services: Services, controller: Controller, name: str, config: BrokerConfig, *, is_overridden: bool
 ) -> ConfigEntry:
     """Return the entry for a cluster property. `is_overridden` is true if this broker overrides it."""
     cluster_name = config.property

@@ -48,11 +48,11 @@ def _ignore_next(_api_key: int) -> None:
     """Default for requests without a connection."""
 
 
-async def _never_forward(_call: "Call") -> bool:
+async def _never_forward(_call: Call) -> bool:
     return False
 
 
-def _ignore_connection(_connection: "KafkaConnection") -> None:
+def _ignore_connection(_connection: KafkaConnection) -> None:
     """Default when no component tracks closed connections."""
 
 
@@ -67,41 +67,41 @@ class AdvertisedAddress(NamedTuple):
 class Services:
     """The broker's components and identity, for handlers. Loop thread only."""
 
-    loop: "asyncio.AbstractEventLoop"
-    clock: "Clock"
+    loop: asyncio.AbstractEventLoop
+    clock: Clock
     node_id: NodeId
     rack: str | None = None
     advertised: Mapping[str, AdvertisedAddress] = field(default_factory=dict)
     """Listener name → this broker's address for clients of that listener."""
-    dispatch: "DispatchTable"
-    partitions: "PartitionManager"
-    timers: "TimerWheel"
-    purgatory: "FetchPurgatory"
-    fetch_sessions: "FetchSessionCache"
-    controller: "Controller"
-    coordinator: "GroupCoordinator"
-    transactions: "TransactionVerifier | None" = None
+    dispatch: DispatchTable
+    partitions: PartitionManager
+    timers: TimerWheel
+    purgatory: FetchPurgatory
+    fetch_sessions: FetchSessionCache
+    controller: Controller
+    coordinator: GroupCoordinator
+    transactions: TransactionVerifier | None = None
     """Verifies that a partition belongs to a transaction. None if transactions are disabled."""
-    transaction_coordinator: "TransactionCoordinator"
-    markers: "MarkerWriter"
-    share_groups: "ShareLeader | None" = None
+    transaction_coordinator: TransactionCoordinator
+    markers: MarkerWriter
+    share_groups: ShareLeader | None = None
     """Delivers records of the partitions led by this broker to share group members."""
-    cluster_config: "ClusterConfig"
-    node_config: "NodeConfig"
-    metrics: "KafkaMetrics"
-    transfer_leadership: "Callable[[int, int, int | None], Awaitable[str | None]] | None" = None
+    cluster_config: ClusterConfig
+    node_config: NodeConfig
+    metrics: KafkaMetrics
+    transfer_leadership: Callable[[int, int, int | None], Awaitable[str | None]] | None = None
     """Transfers leadership, given (log id, leader, target). Returns the reason for a failure, or None."""
-    quorum: "Callable[[], Awaitable[Quorum | None]] | None" = None
+    quorum: Callable[[], Awaitable[Quorum | None]] | None = None
     """The state of the controller's Raft group, from its leader."""
-    fetch_log_ranges: "Callable[[int, Sequence[int]], Awaitable[Mapping[int, tuple[int, int]]]] | None" = None
+    fetch_log_ranges: Callable[[int, Sequence[int]], Awaitable[Mapping[int, tuple[int, int]]]] | None = None
     """Given (broker, log ids), returns the log start offset and high watermark of each partition that the
     broker leads.
     """
-    forward_to_leader: "Callable[[Call], Awaitable[bool]]" = _never_forward
+    forward_to_leader: Callable[[Call], Awaitable[bool]] = _never_forward
     """Has the controller leader respond to a request, and returns whether it did."""
     limits: KafkaLimits = field(default_factory=KafkaLimits)
     """Limits from the cluster properties; replaced as a whole."""
-    throttle: "Throttle | None" = None
+    throttle: Throttle | None = None
     """Set while there is a throughput limit or a client quota."""
     produce_hook: ProduceHook | None = None
     """The chain of `record_checks` and then `cloud_upload`, which their setters maintain. None if neither is active."""
@@ -111,18 +111,18 @@ class Services:
     """Uploads the batches of cloud topics, once one exists."""
     remote_topics: RemoteTopicsHook | None = None
     """Set once tiered storage is enabled."""
-    logins: "Logins | None" = None
+    logins: Logins | None = None
     """The SASL state of the shard, or None if no listener requires authentication."""
     authorizer: Authorizer = field(default_factory=Authorizer)
     """The authorizer used by the `Permissions` of every connection."""
-    audit_auto_creation: "Callable[[Session], AbstractContextManager[object]]" = nullcontext
-    serve_cold: "Callable[[ColdApi, Any, RequestContext], Awaitable[Mapping[str, Any]]] | None" = None
+    audit_auto_creation: Callable[[Session], AbstractContextManager[object]] = nullcontext
+    serve_cold: Callable[[ColdApi, Any, RequestContext], Awaitable[Mapping[str, Any]]] | None = None
     """Replaces `authorization.serve` while the audit log records requests."""
-    connection_lost: "Callable[[KafkaConnection], None]" = _ignore_connection
+    connection_lost: Callable[[KafkaConnection], None] = _ignore_connection
     """Called when a client connection has closed."""
-    tasks: "set[asyncio.Task[None]]" = field(default_factory=set)
+    tasks: set[asyncio.Task[None]] = field(default_factory=set)
     """The tasks of request handlers, which are cancelled at the end of a graceful shutdown."""
-    misdirected: "dict[tuple[str, int], Streak]" = field(default_factory=dict)
+    misdirected: dict[tuple[str, int], Streak] = field(default_factory=dict)
     """The recent connections that were meant for another broker, by the client's host and that broker."""
     large_responses: LargeResponseQueue = field(default_factory=LargeResponseQueue)
     task_pool: TaskPool = field(init=False)
@@ -149,14 +149,14 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
     api_key: int
     api_version: int
     client_id: str | None
-    session: "Session"
+    session: Session
     """The client's principal, address and listener when the request started."""
     permissions: Permissions = UNRESTRICTED
     allow_next: Callable[[int], None] = _ignore_next
     """Let the connection's next request start early if it has the given API key (see `Exchange.allow_next`)."""
-    connection: "KafkaConnection | None" = None
+    connection: KafkaConnection | None = None
     """The client's connection, for handlers that keep per-connection state."""
-    login: "Login | None" = None
+    login: Login | None = None
     """The connection's SASL login, if its listener requires or accepts one."""
 
     @property
@@ -164,7 +164,7 @@ class RequestContext(msgspec.Struct, frozen=True, kw_only=True):
         """The broker's advertised address on the client's listener."""
         return self.services.advertised[self.session.listener]
 
-    def replace_session(self, session: "Session") -> None:
+    def replace_session(self, session: Session) -> None:
         """Set the session for later requests of the connection, for example after a login."""
         if self.connection is not None:
             self.connection.replace_session(session)

@@ -55,7 +55,7 @@ class CloseConnection(OperatingError):
     """Closes the connection, for errors that have no response in the protocol."""
 
     def __init__(
-        self, reason: str, response: "Mapping[str, object] | None" = None, *, is_misuse: bool = False
+        self, reason: str, response: Mapping[str, object] | None = None, *, is_misuse: bool = False
     ) -> None:
         super().__init__(reason)
         self.is_misuse = is_misuse
@@ -83,7 +83,7 @@ class Api:
 class ColdApi(Api):
     """An API whose requests are decoded by `engine.wire.cold` and handled by a coroutine."""
 
-    handle: "Callable[[Any, RequestContext], Awaitable[Mapping[str, object]]]"
+    handle: Callable[[Any, RequestContext], Awaitable[Mapping[str, object]]]
     starts_inline: bool = False
     """Whether the handler and its authorization rule keep the restrictions of `TaskPool.start_inline`. For
     frequent requests that rarely wait, or only for a coordinator.
@@ -94,7 +94,7 @@ class ColdApi(Api):
 class HotApi(Api):
     """An API whose raw requests are handled by a plain function and its callbacks."""
 
-    handle: "Callable[[Call], None]"
+    handle: Callable[[Call], None]
 
 
 class DispatchTable:

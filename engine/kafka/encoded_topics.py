@@ -26,7 +26,7 @@ class View(NamedTuple):
     alive: frozenset[int]
 
     @classmethod
-    def of(cls, services: "Services", version: int, listener: str) -> "View":
+    def of(cls, services: Services, version: int, listener: str) -> View:
         """Return the current view of a client on `listener`."""
         reachable = frozenset(broker.node_id for broker in brokers_of(services, listener))
         return cls(version, reachable, alive_nodes(services.controller))
@@ -37,7 +37,7 @@ class EncodedTopic:
 
     __slots__ = ("partitions_left", "parts", "topic")
 
-    def __init__(self, topic: "TopicMetadata", start: bytes) -> None:
+    def __init__(self, topic: TopicMetadata, start: bytes) -> None:
         self.topic = topic
         self.parts = [start]
         self.partitions_left = len(topic.partitions)
@@ -49,13 +49,13 @@ class EncodedTopics:
     Only a response that starts in the epoch in which this object was created may use it.
     """
 
-    def __init__(self, controller: "Controller", view: View) -> None:
+    def __init__(self, controller: Controller, view: View) -> None:
         self.encoder = MetadataEncoder(view.version)
         self._controller = controller
         self._view = view
         self._by_name: dict[str, EncodedTopic] = {}
 
-    def get(self, topic: "TopicMetadata") -> EncodedTopic:
+    def get(self, topic: TopicMetadata) -> EncodedTopic:
         """Return the topic's entry, which may be incomplete."""
         encoded = self._by_name.get(topic.name)
         if encoded is None or encoded.topic is not topic:  # a topic can change while a response is built

@@ -52,7 +52,7 @@ SCOPES = {int(key): scope for scope, keys in _KEYS.items() for key in keys}
 
 
 async def serve(
-    api: ColdApi, call: "Call", request: "Message", context: "RequestContext"
+    api: ColdApi, call: Call, request: Message, context: RequestContext
 ) -> Mapping[str, Any] | None:
     """Serve a request that has a scope. Return its response, or None if the controller leader's has been sent."""
     services, scope = context.services, SCOPES[api.key]
@@ -71,7 +71,7 @@ async def serve(
         return await (services.serve_cold or authorization.serve)(api, request, context)
 
 
-async def forward(call: "Call") -> bool:
+async def forward(call: Call) -> bool:
     """Have the controller leader respond. If it does not, return False, or raise `CloseConnection` if fenced."""
     if await call.services.forward_to_leader(call):
         return True
@@ -80,14 +80,14 @@ async def forward(call: "Call") -> bool:
     return False
 
 
-def require_session(call: "Call") -> None:
+def require_session(call: Call) -> None:
     """Raise `CloseConnection` if catching up has invalidated the client's login."""
     logins, login = call.services.logins, call.connection.login
     if logins is not None and (reason := logins.revocation(call.session.listener, login)):
         raise CloseConnection(reason)
 
 
-def _names_a_broker(api: ColdApi, request: "Message") -> bool:
+def _names_a_broker(api: ColdApi, request: Message) -> bool:
     """Return whether a config request is about one broker, which only that broker can serve."""
     return api.key in (
         ApiKey.DESCRIBE_CONFIGS,

@@ -87,7 +87,7 @@ class SessionPartition:
             self.log_start_offset = response.log_start_offset
         return new
 
-    def activate(self, _partition: "Partition | None" = None) -> None:
+    def activate(self, _partition: Partition | None = None) -> None:
         """Mark the partition as active, so that requests read it again. Does nothing if it already is."""
         if self.idle is not None:
             session, partition = self.idle
@@ -187,7 +187,7 @@ class FetchSession:
             included.append(response)
         return topics
 
-    def watch(self, caught_up: "Iterable[tuple[SessionPartition, Partition]]") -> None:
+    def watch(self, caught_up: Iterable[tuple[SessionPartition, Partition]]) -> None:
         """Mark active partitions as idle until they change, because the client has caught up."""
         if not self._is_closed:
             for entry, partition in caught_up:

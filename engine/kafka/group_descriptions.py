@@ -32,7 +32,7 @@ class GroupDescriptionFields(Protocol):
     @property
     def message(self) -> str | None: ...
     @property
-    def state(self) -> "Enum | None": ...
+    def state(self) -> Enum | None: ...
     @property
     def epoch(self) -> int: ...
     @property
@@ -42,7 +42,7 @@ class GroupDescriptionFields(Protocol):
 _D = TypeVar("_D", bound=GroupDescriptionFields)
 
 
-def assignment(partitions: "Partitions", context: RequestContext) -> dict[str, object]:
+def assignment(partitions: Partitions, context: RequestContext) -> dict[str, object]:
     """Return an assignment as response fields, with topic names. Deleted topics are omitted."""
     topics = []
     for topic_id, indexes in by_topic(partitions).items():
@@ -53,7 +53,7 @@ def assignment(partitions: "Partitions", context: RequestContext) -> dict[str, o
 
 
 async def describe_groups(
-    request: "ConsumerGroupDescribeRequest | ShareGroupDescribeRequest | StreamsGroupDescribeRequest",
+    request: ConsumerGroupDescribeRequest | ShareGroupDescribeRequest | StreamsGroupDescribeRequest,
     context: RequestContext,
     describe: Callable[[str], _D],
     topics: Callable[[_D], Iterable[str]],

@@ -16,12 +16,12 @@ if TYPE_CHECKING:
 class ProduceHook(Protocol):
     """Processes records before they are appended."""
 
-    def begin(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> bool:
+    def begin(self, call: Call, request: ProduceRequest, append: Callable[[], None]) -> bool:
         """Take over the request and call `append` later, or return False to leave it to the handler."""
 
     async def refusal(
-        self, topic: str, config: "TopicConfig", records: "Sequence[NewRecord]", worker: "BatchWorker"
-    ) -> "RecordError | None":
+        self, topic: str, config: TopicConfig, records: Sequence[NewRecord], worker: BatchWorker
+    ) -> RecordError | None:
         """Validate records that do not come from a Produce request."""
 
 
@@ -32,7 +32,7 @@ class _Chain:
         self._first = first
         self._second = second
 
-    def begin(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> bool:
+    def begin(self, call: Call, request: ProduceRequest, append: Callable[[], None]) -> bool:
         def resume() -> None:
             if not self._second.begin(call, request, append):
                 append()
@@ -40,8 +40,8 @@ class _Chain:
         return self._first.begin(call, request, resume) or self._second.begin(call, request, append)
 
     async def refusal(
-        self, topic: str, config: "TopicConfig", records: "Sequence[NewRecord]", worker: "BatchWorker"
-    ) -> "RecordError | None":
+        self, topic: str, config: TopicConfig, records: Sequence[NewRecord], worker: BatchWorker
+    ) -> RecordError | None:
         refusal = await self._first.refusal(topic, config, records, worker)
         return refusal or await self._second.refusal(topic, config, records, worker)
 
@@ -56,10 +56,8 @@ def chain_hooks(first: ProduceHook | None, second: ProduceHook | None) -> Produc
 class RemoteTopicsHook(Protocol):
     """Prepares read replicas and topics that are recovered from object storage."""
 
-    async def prepare(self, topic: "NewTopic", *, validate_only: bool) -> "NewTopic | TopicOutcome":
+    async def prepare(self, topic: NewTopic, *, validate_only: bool) -> NewTopic | TopicOutcome:
         """Fill in the settings of `topic` from object storage, or return an error."""
 
-    async def release_rejected(
-        self, topics: "Sequence[NewTopic]", outcomes: "Sequence[TopicOutcome]"
-    ) -> None:
+    async def release_rejected(self, topics: Sequence[NewTopic], outcomes: Sequence[TopicOutcome]) -> None:
         """Undo `prepare` for the topics that the controller rejected."""

@@ -80,7 +80,7 @@ class Rows:
         return map(self._row, *self._columns)
 
 
-async def take_turn(context: "RequestContext") -> None:
+async def take_turn(context: RequestContext) -> None:
     """Wait until the request may build a large response. Its handler must not wait for a disk or a peer afterwards."""
     if context.connection is not None:
         await context.services.large_responses.enter(context.api_key, context.connection)
@@ -88,7 +88,7 @@ async def take_turn(context: "RequestContext") -> None:
             raise CloseConnection("the client disconnected while its request was queued")
 
 
-async def expect_elements(context: "RequestContext", count: int) -> None:
+async def expect_elements(context: RequestContext, count: int) -> None:
     """Take a turn if a response of `count` elements is large."""
     if count > ELEMENTS_MAX:
         await take_turn(context)
@@ -99,7 +99,7 @@ class ResponsePacer(Pacer):
 
     __slots__ = ("_context",)
 
-    def __init__(self, context: "RequestContext", work_per_iteration: int = ITEMS_PER_ITERATION) -> None:
+    def __init__(self, context: RequestContext, work_per_iteration: int = ITEMS_PER_ITERATION) -> None:
         super().__init__(work_per_iteration)
         self._context = context
 
@@ -115,7 +115,7 @@ class ResponsePacer(Pacer):
             await self.spend()
 
 
-async def decode_request(call: "Call", context: "RequestContext") -> "Message":
+async def decode_request(call: Call, context: RequestContext) -> Message:
     """Decode the request on the worker thread. The connection must not start another request meanwhile."""
     if call.api_key in _LOCAL_LISTINGS:
         await take_turn(context)
@@ -124,7 +124,7 @@ async def decode_request(call: "Call", context: "RequestContext") -> "Message":
     return await worker.run(call.connection, lambda _room: cold.decode_request(key, version, frame, at))
 
 
-async def respond(call: "Call", body: Mapping[str, object], context: "RequestContext") -> None:
+async def respond(call: Call, body: Mapping[str, object], context: RequestContext) -> None:
     """Encode the response on the worker thread, and queue it. The caller must not modify `body` meanwhile."""
     await enter_task()
     key, version = call.api_key, call.api_version

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 HINTED_ERRORS = frozenset({ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH})
 
 
-def leader_of(services: "Services", topic: str, index: int) -> tuple[int, int]:
+def leader_of(services: Services, topic: str, index: int) -> tuple[int, int]:
     """Return (node id, leader epoch) if another live broker leads the partition, otherwise (-1, -1)."""
     controller = services.controller
     metadata = controller.topics.get(topic)
@@ -25,7 +25,7 @@ def leader_of(services: "Services", topic: str, index: int) -> tuple[int, int]:
     return leader.node_id, leader.term
 
 
-def endpoints(services: "Services", listener: str, node_ids: Iterable[int]) -> "list[NodeEndpoint]":
+def endpoints(services: Services, listener: str, node_ids: Iterable[int]) -> list[NodeEndpoint]:
     requested = set(node_ids)
     return [
         (broker.node_id, broker.host, broker.port, broker.rack)

@@ -83,7 +83,7 @@ class LoginRules:
 class Logins:
     """Authentication settings and state shared by all connections of a shard."""
 
-    users: "Callable[[], Users]"
+    users: Callable[[], Users]
     rules: LoginRules = field(default_factory=LoginRules)
     passwords: PasswordCache = field(init=False)
     """Verifies SASL/PLAIN passwords."""
@@ -93,9 +93,9 @@ class Logins:
     """Maps Kerberos principals to users."""
     tokens: TokenChecks = field(default_factory=TokenChecks)
     """Verifies OAUTHBEARER tokens."""
-    on_login: "Callable[[KafkaConnection, str, str, str], None] | None" = None
+    on_login: Callable[[KafkaConnection, str, str, str], None] | None = None
     """Audit callback for each attempt, with (connection, user, mechanism, failure reason or empty string)."""
-    large: "set[KafkaConnection]" = field(default_factory=set)
+    large: set[KafkaConnection] = field(default_factory=set)
     """Connections that sent a large request and have not logged in since."""
     _failures: Repeats = field(default_factory=lambda: Repeats(3, RECENT_S))
     _last_failure_at: float = 0.0
@@ -128,7 +128,7 @@ class Logins:
     def exists(self, user: str) -> bool:
         return user in self.users().by_name
 
-    def account(self, user: str) -> "Account | None":
+    def account(self, user: str) -> Account | None:
         return self.users().accounts.get(user)
 
     def credentials(self, user: str, mechanism: str = PLAIN) -> frozenset[ScramCredential]:
@@ -145,7 +145,7 @@ class Logins:
     def report(
         self,
         kind: Kind,
-        connection: "KafkaConnection",
+        connection: KafkaConnection,
         problem: str,
         *,
         user: str = "",
@@ -181,7 +181,7 @@ class Logins:
             return KerberosLogin(self.rules.kerberos, self.principals)
         return ScramLogin(mechanism, self.credential)
 
-    def apply(self, rules: LoginRules, connections: "Iterable[KafkaConnection]") -> None:
+    def apply(self, rules: LoginRules, connections: Iterable[KafkaConnection]) -> None:
         """Apply new settings, and close connections without SASL on listeners that now require it."""
         if rules == self.rules:
             return
@@ -203,7 +203,7 @@ class Logins:
                 connection.login = None
                 connection.login_completed()
 
-    def accept(self, connection: "KafkaConnection") -> None:
+    def accept(self, connection: KafkaConnection) -> None:
         """Handle a SaslHandshake on a listener with optional SASL: require authentication from now on, if it
         is possible.
         """
@@ -213,7 +213,7 @@ class Logins:
             connection.login = Login(connection, self)
             connection.require_login()
 
-    def users_changed(self, connections: "Iterable[KafkaConnection]") -> None:
+    def users_changed(self, connections: Iterable[KafkaConnection]) -> None:
         """Close the connections of deleted users, and soon those that logged in with a replaced password."""
         access.LOGIN_FAILED.clear()
         for connection in connections:
@@ -222,7 +222,7 @@ class Logins:
             elif connection.login:
                 connection.login.check_password()
 
-    def revocation(self, listener: str, login: "Login | None") -> str | None:
+    def revocation(self, listener: str, login: Login | None) -> str | None:
         """Return why a connection's login, or its lack of one, is no longer accepted; None if it is."""
         if login is None:
             return "the listener requires authentication now" if listener in self.rules.listeners else None
@@ -252,7 +252,7 @@ class Login:
         "user",
     )
 
-    def __init__(self, connection: "KafkaConnection", logins: Logins) -> None:
+    def __init__(self, connection: KafkaConnection, logins: Logins) -> None:
         self._connection = connection
         self._logins = logins
         self._exchange: SaslExchange | None = None

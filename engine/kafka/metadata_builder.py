@@ -25,7 +25,7 @@ WORK_PER_STEP = 500
 """The number of topics looked up, plus partitions encoded, after which a step ends: about 2 ms."""
 
 
-def requested_topics(version: int, request: "Message") -> list[str | UUID] | None:
+def requested_topics(version: int, request: Message) -> list[str | UUID] | None:
     """Return the distinct requested topic names and ids in order, or None for all topics.
 
     A null list means all topics and an empty list none, except in version 0, where empty means all. An id
@@ -43,7 +43,7 @@ def requested_topics(version: int, request: "Message") -> list[str | UUID] | Non
     return list(requested)
 
 
-def missing_names(controller: "Controller", requested: Iterable[str | UUID]) -> list[str]:
+def missing_names(controller: Controller, requested: Iterable[str | UUID]) -> list[str]:
     """Valid names of topics that do not exist: candidates for auto-creation."""
     return [
         name
@@ -61,13 +61,13 @@ class MetadataBuilder:
 
     def __init__(
         self,
-        services: "Services",
+        services: Services,
         listener: str,
-        request: "Message",
+        request: Message,
         requested: list[str | UUID] | None,
         refused: Mapping[str, ErrorCode],
-        permissions: "Permissions",
-        topics: "EncodedTopics",
+        permissions: Permissions,
+        topics: EncodedTopics,
     ) -> None:
         self._services = services
         self._listener = listener
@@ -163,7 +163,7 @@ class MetadataBuilder:
         return b"".join([start, *self._parts, encoder.response_end(operations)])
 
 
-def find_topic(controller: "Controller", item: "str | UUID | TopicMetadata") -> "TopicMetadata | None":
+def find_topic(controller: Controller, item: str | UUID | TopicMetadata) -> TopicMetadata | None:
     """Return the topic for a name or id, or None if it does not exist. A topic is returned as it is."""
     if isinstance(item, str):
         return controller.topics.get(item)

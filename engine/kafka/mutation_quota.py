@@ -20,7 +20,7 @@ class MutationQuota:
 
     __slots__ = ("_charged", "_delay_s_max", "_meter", "_now", "_rejects")
 
-    def __init__(self, context: "RequestContext", *, rejects_from_version: int) -> None:
+    def __init__(self, context: RequestContext, *, rejects_from_version: int) -> None:
         """`rejects_from_version` is the first API version that supports THROTTLING_QUOTA_EXCEEDED."""
         services = context.services
         throttle = services.throttle

@@ -10,7 +10,7 @@ LEADER = -1
 """No preferred read replica: read from the leader."""
 
 
-def preferred(services: "Services", partition: "Partition", rack_id: str, offset: int, listener: str) -> int:
+def preferred(services: Services, partition: Partition, rack_id: str, offset: int, listener: str) -> int:
     """Return the node id of the follower in `rack_id` that should serve `offset`, or `LEADER`.
 
     The follower must have all records below `offset`, be in sync, not be fenced, draining or in maintenance, and be

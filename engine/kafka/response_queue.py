@@ -33,7 +33,7 @@ class LargeResponseQueue:
         self.builders: dict[object, tuple[Hashable, KafkaConnection]] = {}
         """The lane and connection of each task that has a turn."""
 
-    async def enter(self, lane: Hashable, connection: "KafkaConnection") -> None:
+    async def enter(self, lane: Hashable, connection: KafkaConnection) -> None:
         """Wait for the current task's turn, unless it has it. The task must call `leave`, even if this raises."""
         await enter_task()
         task = asyncio.current_task()

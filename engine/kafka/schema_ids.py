@@ -107,8 +107,8 @@ class _Batch(NamedTuple):
     """A batch to validate. For a topic without schema validation, the worker runs only the usual batch checks."""
 
     requirements: _Requirements
-    checked: "CheckedBatch"
-    check: "Callable[[Decompressor], None]"
+    checked: CheckedBatch
+    check: Callable[[Decompressor], None]
 
 
 class SchemaIdValidator:
@@ -117,7 +117,7 @@ class SchemaIdValidator:
     def __init__(self, schemas: KnownSchemas) -> None:
         self._schemas = schemas
 
-    def begin(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> bool:
+    def begin(self, call: Call, request: ProduceRequest, append: Callable[[], None]) -> bool:
         """Start validating the request's batches, then call `append`. Return False if no topic requires validation."""
         if not any(_has_schema_validation(partition) for _, partition, _, _ in served(call, request)):
             return False
@@ -137,7 +137,7 @@ class SchemaIdValidator:
         task.add_done_callback(services.tasks.discard)
         return True
 
-    async def _check(self, call: "Call", batches: Sequence[_Batch], append: Callable[[], None]) -> None:
+    async def _check(self, call: Call, batches: Sequence[_Batch], append: Callable[[], None]) -> None:
         worker = call.services.partitions.worker
         try:
             for batch in batches:
@@ -154,7 +154,7 @@ class SchemaIdValidator:
             raise
 
     async def refusal(
-        self, topic: str, config: "TopicConfig", records: "Sequence[NewRecord]", worker: "BatchWorker"
+        self, topic: str, config: TopicConfig, records: Sequence[NewRecord], worker: BatchWorker
     ) -> RecordError | None:
         """Validate records that do not come from a Produce request, and return the error or None."""
         requirements = _requirements(topic, config)
@@ -164,7 +164,7 @@ class SchemaIdValidator:
         return await self._validate(requirements, partial(worker.run, self, lambda _buffer: read()))
 
     async def _validate(
-        self, requirements: _Requirements, read: "Callable[[], Awaitable[_ParsedRefs]]"
+        self, requirements: _Requirements, read: Callable[[], Awaitable[_ParsedRefs]]
     ) -> RecordError | None:
         """Validate the schema references that `read` parses on the worker thread, and return the error or None."""
         try:
@@ -247,20 +247,20 @@ class SchemaIdValidator:
         )
 
 
-def _has_schema_validation(partition: "Partition") -> bool:
+def _has_schema_validation(partition: Partition) -> bool:
     config = partition.config
     return config.value_subjects is not None or config.key_subjects is not None
 
 
-def _requirements(topic: str, config: "TopicConfig") -> _Requirements:
+def _requirements(topic: str, config: TopicConfig) -> _Requirements:
     configured = {"key": config.key_subjects, "value": config.value_subjects}
     strategies = {side: strategy for side, strategy in configured.items() if strategy is not None}
     return _Requirements(topic, strategies, config.validates_records, config.schema_context)
 
 
 def served(
-    call: "Call", request: "ProduceRequest"
-) -> "Iterator[tuple[str, Partition, list[tuple[int, memoryview | None]], int]]":
+    call: Call, request: ProduceRequest
+) -> Iterator[tuple[str, Partition, list[tuple[int, memoryview | None]], int]]:
     """Yield (topic, partition, the topic's batches, batch index) for each authorized partition that this
     broker leads.
     """
@@ -278,12 +278,12 @@ def served(
 # ---- on the worker's thread
 
 
-def run_check(check: "Callable[[Decompressor], None]", buffer: "DecompressionBuffer") -> None:
+def run_check(check: Callable[[Decompressor], None], buffer: DecompressionBuffer) -> None:
     check(buffer.decompress)
 
 
 def _read_batch(
-    batch: _Batch, is_protobuf: Callable[[str, int | UUID], bool | None], _buffer: "DecompressionBuffer"
+    batch: _Batch, is_protobuf: Callable[[str, int | UUID], bool | None], _buffer: DecompressionBuffer
 ) -> _ParsedRefs:
     """Parse the schema references of a checked batch."""
     _, data = batch.checked.outcome()
@@ -292,7 +292,7 @@ def _read_batch(
 
 def _read(
     requirements: _Requirements,
-    records: "Iterable[Record | NewRecord]",
+    records: Iterable[Record | NewRecord],
     is_protobuf: Callable[[str, int | UUID], bool | None],
 ) -> _ParsedRefs:
     """Parse the schema references of the records."""

@@ -23,7 +23,7 @@ Topic = Mapping[str, object]
 
 
 def refusal(
-    request: "ShareFetchRequest | ShareAcknowledgeRequest", context: "RequestContext"
+    request: ShareFetchRequest | ShareAcknowledgeRequest, context: RequestContext
 ) -> dict[str, object] | None:
     """Return the error response if the request is unsupported or lacks required ids, or None."""
     if not context.services.controller.state.features.has(SHARE_GROUPS) or not context.services.share_groups:
@@ -36,7 +36,7 @@ def refusal(
     return None
 
 
-def leader_of(context: "RequestContext") -> "tuple[ShareLeader, KafkaConnection]":
+def leader_of(context: RequestContext) -> tuple[ShareLeader, KafkaConnection]:
     """Return the share leader and the client's connection. Raises `CloseConnection` if the client has disconnected."""
     leader, connection = context.services.share_groups, context.connection
     if leader is None or connection is None or connection.closed:
@@ -44,13 +44,13 @@ def leader_of(context: "RequestContext") -> "tuple[ShareLeader, KafkaConnection]
     return leader, connection
 
 
-def may_read(context: "RequestContext") -> Callable[[str], bool]:
+def may_read(context: RequestContext) -> Callable[[str], bool]:
     """Return a function that checks the client's READ permission on a topic."""
     return lambda name: context.permissions.require(Operation.READ, Resource.TOPIC, name)
 
 
 def parse_acknowledgements(
-    topics: "Iterable[ShareFetchRequest.Topics | ShareAcknowledgeRequest.Topics]",
+    topics: Iterable[ShareFetchRequest.Topics | ShareAcknowledgeRequest.Topics],
 ) -> dict[TopicIdPartition, Sequence[AcknowledgementBatch]]:
     """Return the request's acknowledgements by partition, omitting partitions that have none."""
     return {
@@ -65,9 +65,9 @@ def parse_acknowledgements(
 
 
 def body(
-    response: "ShareResponse",
-    context: "RequestContext",
-    partition: Callable[["SharePartitionResponse"], dict[str, object]],
+    response: ShareResponse,
+    context: RequestContext,
+    partition: Callable[[SharePartitionResponse], dict[str, object]],
 ) -> dict[str, object]:
     """Build the response body. `partition` returns the API-specific fields of each partition."""
     services = context.services

@@ -26,7 +26,7 @@ LOOKUPS_WITH_SIBLINGS_MAX = 3
 CLOSE_REASON = "this broker is isolated from the cluster: request metadata from another broker"
 
 
-def misses_leaders(controller: "Controller") -> bool:
+def misses_leaders(controller: Controller) -> bool:
     """Whether this broker probably misses leader changes.
 
     Contact with a majority does not rule that out: if only inbound connections fail, responses arrive but no
@@ -40,7 +40,7 @@ def misses_leaders(controller: "Controller") -> bool:
 
 
 @lru_cache(maxsize=1)
-def _replicated_leadership(controller: "Controller", _epoch: int) -> tuple[bool, bool]:
+def _replicated_leadership(controller: Controller, _epoch: int) -> tuple[bool, bool]:
     """Return whether this broker leads a replicated partition and, if not, whether one of its partitions has a
     quorum but no known successor to a leader that stepped down. The result holds for one metadata epoch.
     """
@@ -56,7 +56,7 @@ def _replicated_leadership(controller: "Controller", _epoch: int) -> tuple[bool,
     return False, awaits_successor
 
 
-def can_serve(controller: "Controller", requested: Sequence[str | UUID] | None) -> bool:
+def can_serve(controller: Controller, requested: Sequence[str | UUID] | None) -> bool:
     """Whether a cut-off broker is of use to a client that requests these topics.
 
     A request without names does not show which topics the client uses, so any topic counts.
@@ -67,7 +67,7 @@ def can_serve(controller: "Controller", requested: Sequence[str | UUID] | None) 
     return all(topic is not None and _can_serve_topic(controller, topic) for topic in topics)
 
 
-def useless_siblings(controller: "Controller", requested: Sequence[str | UUID]) -> set[int]:
+def useless_siblings(controller: Controller, requested: Sequence[str | UUID]) -> set[int]:
     """Return the other shards of this host that lead no partition of these topics.
 
     They are cut off too. A disconnected client would alternate between them for as long as it knows them.
@@ -81,7 +81,7 @@ def useless_siblings(controller: "Controller", requested: Sequence[str | UUID]) 
     return shards - leaders - {controller.node_id}
 
 
-def _can_serve_topic(controller: "Controller", topic: "TopicMetadata") -> bool:
+def _can_serve_topic(controller: Controller, topic: TopicMetadata) -> bool:
     """Whether this broker leads the whole topic, or reaches the leader of an unreplicated partition."""
     return all(controller.leader_of(each).node_id == controller.node_id for each in topic.partitions) or any(
         len(each.replicas) == 1 and controller.is_running(controller.leader_of(each).node_id)

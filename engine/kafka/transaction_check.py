@@ -47,7 +47,7 @@ def produce_error_code(code: ErrorCode, version: int) -> ErrorCode:
 
 
 def start_verification(
-    services: "Services", transactional_id: str, producer_id: int, pending: "_Pending", version: int
+    services: Services, transactional_id: str, producer_id: int, pending: _Pending, version: int
 ) -> None:
     """Verify partitions of one transaction, then append or reject their waiting batches. `version` is the
     Produce version.
@@ -81,7 +81,7 @@ def start_verification(
             _end_verifications(pending, producer_id)
 
 
-def _append_or_reject(pending: "_Pending", codes: "Mapping[TopicPartition, ErrorCode]", version: int) -> None:
+def _append_or_reject(pending: _Pending, codes: Mapping[TopicPartition, ErrorCode], version: int) -> None:
     for partition, verification in pending:
         code = codes.get(partition.topic_partition, ErrorCode.TRANSACTION_ABORTABLE)
         refusal = None
@@ -96,7 +96,7 @@ def _append_or_reject(pending: "_Pending", codes: "Mapping[TopicPartition, Error
             append(refusal)
 
 
-def _end_verifications(pending: "_Pending", producer_id: int) -> None:
+def _end_verifications(pending: _Pending, producer_id: int) -> None:
     for partition, verification in pending:
         verification.confirmed = False
         if partition.verifications.get(producer_id) is verification:

@@ -22,7 +22,7 @@ class Mode(NamedTuple):
     """The Protobuf message type of the values; None means the schema's first message."""
 
     @classmethod
-    def parse(cls, text: str) -> "Mode":
+    def parse(cls, text: str) -> Mode:
         """Parse a mode name or ``value_schema_latest:subject=S,protobuf_name=N``.
 
         `engine.model.topic_properties` validates the text.

@@ -28,13 +28,13 @@ class Tables:
     def __init__(
         self,
         *,
-        config: "ClusterConfig",
-        storage: "Storage",
-        controller: "Controller",
-        partitions: "PartitionManager",
-        network: "RpcNetwork",
-        client: "Client",
-        schemas: "Store",
+        config: ClusterConfig,
+        storage: Storage,
+        controller: Controller,
+        partitions: PartitionManager,
+        network: RpcNetwork,
+        client: Client,
+        schemas: Store,
         shard_count: int,
     ) -> None:
         self._config = config
@@ -76,14 +76,14 @@ class Tables:
             )
             self._offsets.start()
 
-    def samples(self) -> "Iterable[TableSample]":
+    def samples(self) -> Iterable[TableSample]:
         return () if self._tables is None else self._tables.samples()
 
-    def faults(self) -> "Iterable[tuple[str, str]]":
+    def faults(self) -> Iterable[tuple[str, str]]:
         """Return topics that this broker cannot write to their tables, and why."""
         return () if self._tables is None else self._tables.faults()
 
-    def invalid_records(self) -> "Iterable[TableInvalidRecords]":
+    def invalid_records(self) -> Iterable[TableInvalidRecords]:
         """Return the topics with recent invalid records."""
         return () if self._tables is None else self._tables.invalid_records()
 
@@ -95,7 +95,7 @@ class Tables:
             await tables.close()
 
 
-def tables_config(config: "ClusterConfig") -> "TablesConfig | None":
+def tables_config(config: ClusterConfig) -> TablesConfig | None:
     """Return the table settings and commit interval, or None if tables are disabled."""
     from engine.lakehouse.settings import RestCatalog, SigV4, TableSettings
     from engine.lakehouse.topic_tables import TablesConfig

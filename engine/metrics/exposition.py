@@ -23,10 +23,10 @@ Sections: TypeAlias = dict[bytes, list[bytes]]
 class _OneMetric:
     """A collector of a single metric, for `generate_latest`."""
 
-    def __init__(self, metric: "Metric") -> None:
+    def __init__(self, metric: Metric) -> None:
         self._metric = metric
 
-    def collect(self) -> "list[Metric]":
+    def collect(self) -> list[Metric]:
         return [self._metric]
 
 

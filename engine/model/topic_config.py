@@ -182,7 +182,7 @@ class TopicConfig:
     admission: str = ""
     """If set, a partition accepts only a `CheckedBatch` with this mark: that of its on-write transform, or `IMPORT_SOURCE`."""
 
-    def importing(self) -> "TopicConfig":
+    def importing(self) -> TopicConfig:
         """Return these configs for a topic that is being imported, which keeps all records for the verification."""
         return replace(
             self,
@@ -196,7 +196,7 @@ class TopicConfig:
     def is_importing(self) -> bool:
         return self.admission == IMPORT_SOURCE
 
-    def closed(self) -> "TopicConfig":
+    def closed(self) -> TopicConfig:
         """Return these configs for a topic that is being unmounted, whose partitions reject clients' records."""
         return replace(self, takes_records=False)
 
@@ -224,7 +224,7 @@ class TopicConfig:
             _smaller(self.retention_bytes, self.local_target_bytes),
         )
 
-    def bounded_for(self, topic: str) -> "TopicConfig":
+    def bounded_for(self, topic: str) -> TopicConfig:
         """Return these configs within the bounds that apply if only the broker writes to `topic`."""
         if topic not in OWN_TOPICS:
             return self
@@ -242,7 +242,7 @@ class TopicConfig:
         )
 
     @classmethod
-    def resolve(cls, overrides: Mapping[str, str], cluster: Mapping[str, object]) -> "TopicConfig":
+    def resolve(cls, overrides: Mapping[str, str], cluster: Mapping[str, object]) -> TopicConfig:
         """Compute the effective config of a topic from its `overrides` (name → text).
 
         `cluster` maps cluster property names to typed values; missing ones take their defaults. Raises

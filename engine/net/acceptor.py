@@ -68,7 +68,7 @@ class ListenerTls:
     """A listener's TLS settings. They are modified in place and apply to new connections."""
 
     mode: TlsMode = TlsMode.PLAINTEXT_ONLY
-    context: "ssl.SSLContext | None" = None
+    context: ssl.SSLContext | None = None
     """The TLS context, or None to accept only plaintext. Replace it instead of modifying it, so that old TLS
     sessions cannot be resumed.
     """
@@ -105,7 +105,7 @@ class Acceptor:
         refused: Callable[[str, str], None],
         *,
         tls_required_response: bytes = b"",
-        turns: "Turns | None" = None,
+        turns: Turns | None = None,
         priority: Priority = Priority.CLIENT,
     ) -> None:
         """`refused` is called with the peer (host:port) and the reason when a connection is rejected.
@@ -302,7 +302,7 @@ class Acceptor:
         self._refused(_peer(sock), reason)
         sock.close()
 
-    def _serve(self, sock: socket.socket, context: "ssl.SSLContext | None", first_byte_at: float) -> None:
+    def _serve(self, sock: socket.socket, context: ssl.SSLContext | None, first_byte_at: float) -> None:
         task = self._connecting[sock] = self._loop.create_task(self._connect(sock, context, first_byte_at))
         task.add_done_callback(partial(self._connected, sock))
 
@@ -314,7 +314,7 @@ class Acceptor:
             sock.close()  # the task may have been cancelled before a transport owned the socket
 
     async def _connect(
-        self, sock: socket.socket, context: "ssl.SSLContext | None", first_byte_at: float
+        self, sock: socket.socket, context: ssl.SSLContext | None, first_byte_at: float
     ) -> None:
         peer = "" if context is None else _peer(sock)
         host = peer.rpartition(":")[0]

@@ -167,7 +167,7 @@ def serve_admin(
 
 def _build_app(
     services: Iterable[object], audit: HttpAudit, cluster: Cluster, forwarder: HttpForwarder
-) -> "ASGIApp":
+) -> ASGIApp:
     from engine.admin.app import build_app  # loads starlette, which must not delay startup
     from engine.admin.forwarding import Forwarder
 

@@ -20,7 +20,7 @@ def start_audit(local: LocalParts, controller: Controller, client: Client) -> Au
     """Create and start the audit log. Kafka requests are audited only after `watch_audit_config`."""
     partition = 0
 
-    async def append(records: "Sequence[NewRecord]") -> None:
+    async def append(records: Sequence[NewRecord]) -> None:
         """Append round-robin, so that a leaderless partition cannot block the log for long."""
         nonlocal partition
         topic = await controller.ensure_internal_topic(AUDIT_LOG, timeout_ms=APPEND_MS)

@@ -287,7 +287,7 @@ def _format_address(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def _raise_start_failure(start: "asyncio.Task[Serving]") -> None:
+def _raise_start_failure(start: asyncio.Task[Serving]) -> None:
     error = start.exception()
     if error is None:
         return

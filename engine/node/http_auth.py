@@ -57,7 +57,7 @@ class HttpAuth:
 class RegistryAuth(HttpAuth):
     """Adds the Schema Registry's ACLs."""
 
-    def acls_of(self, user: str | None, host: str) -> "RegistryPermissions":
+    def acls_of(self, user: str | None, host: str) -> RegistryPermissions:
         """Return a client's permissions on subjects and on the registry."""
         return RegistryPermissions(
             self._authorizer,

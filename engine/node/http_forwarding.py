@@ -65,12 +65,12 @@ class HttpForwarder:
         self._held_bytes = 0
 
     @cached_property
-    def _responses(self) -> "LargeBodies":
+    def _responses(self) -> LargeBodies:
         from engine.http.large_bodies import LargeBodies
 
         return LargeBodies()
 
-    async def forward(self, scope: "Scope", receive: "Receive") -> "Response | None":
+    async def forward(self, scope: Scope, receive: Receive) -> Response | None:
         """Return the leader's response, or None if the request had no effect. Raises `ResponseLost`."""
         from starlette.responses import Response
 
@@ -100,7 +100,7 @@ class HttpForwarder:
         response.raw_headers = result.headers
         return response
 
-    async def _send(self, node_id: int, scope: "Scope", receive: "Receive") -> HttpResponse | None:
+    async def _send(self, node_id: int, scope: Scope, receive: Receive) -> HttpResponse | None:
         """Read the request and send it. Raises `RpcError`, or before sending, `BodyRefused` or `TimeoutError`."""
         from starlette.requests import Request
 
@@ -130,18 +130,18 @@ class HttpForwarder:
         finally:
             self._held_bytes -= size
 
-    def serving(self, build: "Callable[[], ASGIApp]") -> "Callable[[], ASGIApp]":
+    def serving(self, build: Callable[[], ASGIApp]) -> Callable[[], ASGIApp]:
         """Wrap a factory for `HttpServer.serve_lazily`, so that its application also serves other brokers."""
         loop = asyncio.get_running_loop()
 
-        def build_and_serve() -> "ASGIApp":
+        def build_and_serve() -> ASGIApp:
             app = build()
             loop.call_soon_threadsafe(self._api.method.serve, self._network, partial(self._serve, app))
             return app
 
         return build_and_serve
 
-    async def _serve(self, app: "ASGIApp", _sender: int, request: HttpRequest) -> HttpResponse | None:
+    async def _serve(self, app: ASGIApp, _sender: int, request: HttpRequest) -> HttpResponse | None:
         """Pass a request through the whole application, as if a listener with its policy had received it."""
         from engine.http.protocol import ABORT, LOST
 
@@ -152,7 +152,7 @@ class HttpForwarder:
         received: asyncio.Queue[Message] = asyncio.Queue(1)  # a second read waits for a disconnect
         received.put_nowait({"type": "http.request", "body": request.body})
 
-        async def send(message: "Message") -> None:
+        async def send(message: Message) -> None:
             sent.append(message)
 
         scope = {

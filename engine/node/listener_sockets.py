@@ -25,11 +25,11 @@ class Endpoint(NamedTuple):
     is_dual_stack: bool = False
     """Whether it takes the IPv4 port too, if `ip` is the IPv6 wildcard."""
 
-    def overlaps(self, other: "Endpoint") -> bool:
+    def overlaps(self, other: Endpoint) -> bool:
         """Return whether the kernel refuses to let both listen."""
         return self.port == other.port != 0 and (self._covers(other) or other._covers(self))
 
-    def _covers(self, other: "Endpoint") -> bool:
+    def _covers(self, other: Endpoint) -> bool:
         own, theirs = ipaddress.ip_address(self.ip), ipaddress.ip_address(other.ip)
         # BSD kernels allow a wildcard beside an address.
         is_wildcard = own.is_unspecified and sys.platform == "linux"

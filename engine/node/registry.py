@@ -83,7 +83,7 @@ class ShardRegistry:
         transforms.registry = lambda code: partial(handle, code)
 
     @cached_property
-    def _registry(self) -> "Registry":
+    def _registry(self) -> Registry:
         from engine.registry.registry import Registry
 
         config, cluster_config = self._local.config, self._local.cluster_config

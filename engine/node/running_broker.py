@@ -49,7 +49,7 @@ class RunningBroker:
     """Whether the checking process has the limits of the broker's unit."""
 
     @classmethod
-    def parse(cls, text: str) -> "RunningBroker":
+    def parse(cls, text: str) -> RunningBroker:
         """Read the JSON object of the observations. An empty text means that there are none."""
         facts = json.loads(text or "{}")
         return cls(

@@ -18,7 +18,7 @@ class ThreadTimes(NamedTuple):
     """The time in which any thread of the host waited for a disk. Linux keeps no figure per thread by default."""
     disk_accesses: int = 0
 
-    def since(self, before: "ThreadTimes") -> "ThreadTimes":
+    def since(self, before: ThreadTimes) -> ThreadTimes:
         """Return the growth of each counter."""
         return ThreadTimes(
             self.elapsed_s - before.elapsed_s,

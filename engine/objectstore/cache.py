@@ -204,7 +204,7 @@ class ObjectCache:
 
     def _start_download(
         self, key: str, path: str, start: int, length: int, download: Download
-    ) -> "asyncio.Task[Piece]":
+    ) -> asyncio.Task[Piece]:
         task = self._downloads.get(path)
         if task is None:
             self.misses += 1
@@ -214,7 +214,7 @@ class ObjectCache:
             task.add_done_callback(lambda done: self._on_download_done(path, done))
         return task
 
-    def _on_download_done(self, path: str, task: "asyncio.Task[Piece]") -> None:
+    def _on_download_done(self, path: str, task: asyncio.Task[Piece]) -> None:
         del self._downloads[path]
         if not task.cancelled():
             task.exception()  # mark it as retrieved; remaining waiters still receive it

@@ -53,7 +53,7 @@ class RemoteTopic(NamedTuple):
         """The key of a mount's record, without the ID of the mounted topic."""
         return f"{self.folder}mounted."
 
-    def partition(self, number: int) -> "RemotePartition":
+    def partition(self, number: int) -> RemotePartition:
         return RemotePartition(self, number)
 
 
@@ -80,18 +80,18 @@ class RemotePartition(NamedTuple):
     def manifests_folder(self) -> str:
         return f"{self.topic.label}/meta/{self._path}"
 
-    def segment_key(self, name: "SegmentName") -> str:
+    def segment_key(self, name: SegmentName) -> str:
         return f"{self.segments_folder}{name}"
 
-    def index_key(self, name: "SegmentName") -> str:
+    def index_key(self, name: SegmentName) -> str:
         """Return the key of a segment's index. If that object is missing, readers scan the segment from its start."""
         return f"{self.segments_folder}{name}.index"
 
-    def aborted_key(self, name: "SegmentName") -> str:
+    def aborted_key(self, name: SegmentName) -> str:
         """Return the key of a segment's aborted transaction list, which exists only if there are any."""
         return f"{self.segments_folder}{name}.tx"
 
-    def manifest_key(self, name: "ManifestName") -> str:
+    def manifest_key(self, name: ManifestName) -> str:
         return f"{self.manifests_folder}{name}"
 
     def key(self, name: str) -> str:
@@ -99,7 +99,7 @@ class RemotePartition(NamedTuple):
         is_manifest = name.startswith(("manifest.json.", "spillover.json."))
         return f"{self.manifests_folder if is_manifest else self.segments_folder}{name}"
 
-    def spillover_key(self, name: "SpilloverName") -> str:
+    def spillover_key(self, name: SpilloverName) -> str:
         """Return the key of a spillover manifest, which lists older segments."""
         return f"{self.manifests_folder}{name}"
 
@@ -124,7 +124,7 @@ class SegmentName(NamedTuple):
         )
 
     @classmethod
-    def parse(cls, text: str) -> "SegmentName | None":
+    def parse(cls, text: str) -> SegmentName | None:
         """Parse a segment name, or return None if `text` is not one."""
         match = re.fullmatch(_SEGMENT, text)
         if match is None:
@@ -155,7 +155,7 @@ class ManifestName(NamedTuple):
         return f"manifest.json.{self.number}.{self.term}.{self.checksum}"
 
     @classmethod
-    def parse(cls, text: str) -> "ManifestName | None":
+    def parse(cls, text: str) -> ManifestName | None:
         """Parse a manifest name, or return None if `text` is not one."""
         match = re.fullmatch(_MANIFEST, text)
         return None if match is None else cls(int(match[1]), int(match[2]), match[3])
@@ -173,7 +173,7 @@ class SpilloverName(NamedTuple):
         return f"spillover.json.{self.base_offset}.{self.last_offset}.{self.checksum}"
 
     @classmethod
-    def parse(cls, text: str) -> "SpilloverName | None":
+    def parse(cls, text: str) -> SpilloverName | None:
         """Parse a spillover manifest name, or return None if `text` is not one."""
         match = re.fullmatch(_SPILLOVER, text)
         return None if match is None else cls(int(match[1]), int(match[2]), match[3])

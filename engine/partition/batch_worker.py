@@ -136,7 +136,7 @@ class BatchWorker:
         if idle:
             self._wake.release()
 
-    async def run(self, owner: object, work: Callable[["DecompressionBuffer"], T]) -> T:
+    async def run(self, owner: object, work: Callable[[DecompressionBuffer], T]) -> T:
         future: asyncio.Future[T] = asyncio.get_running_loop().create_future()
 
         def guarded(buffer: DecompressionBuffer) -> Callable[[], None]:

@@ -83,7 +83,7 @@ class CloudPartition(partition_module.Partition):
                 self.roll()
         return appended
 
-    def read(self, offset: int, max_bytes: int, isolation: int) -> "LogRead | None":
+    def read(self, offset: int, max_bytes: int, isolation: int) -> LogRead | None:
         """Raise OFFSET_OUT_OF_RANGE for any readable offset, which sends the reader to object storage."""
         if self.log.start_offset <= offset < self.readable_upto(isolation):
             raise PartitionError(

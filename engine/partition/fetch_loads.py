@@ -34,7 +34,7 @@ class FetchLoads:
 
     def start(
         self, client: Hashable, partition: Partition, offset: int, max_bytes: int, isolation: int
-    ) -> "asyncio.Future[None]":
+    ) -> asyncio.Future[None]:
         """Load records, and return a future after which the client should read again."""
         key = (partition.log.log_id, offset)
         pending = self._pending.setdefault(client, {})

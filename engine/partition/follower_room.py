@@ -35,7 +35,7 @@ class FollowerRoom:
     """One shard's account of the full disks of other brokers. Loop thread only; bounded by the led partitions."""
 
     def __init__(
-        self, clock: Clock, groups: Mapping[int, "Group"], room_of: Callable[[NodeId], Room | None]
+        self, clock: Clock, groups: Mapping[int, Group], room_of: Callable[[NodeId], Room | None]
     ) -> None:
         """`groups` is the shard's live table of groups. `room_of` returns None without a current report."""
         self._clock = clock
@@ -51,7 +51,7 @@ class FollowerRoom:
         """By disk, the bytes accepted in the current period of `REPORT_AGE_S`."""
         self._accepted_before: Counter[Hashable] = Counter()
 
-    def reserve(self, group: "Group", size: int) -> bool:
+    def reserve(self, group: Group, size: int) -> bool:
         """Return whether a majority of the group can store `size` more bytes, and if so account for them."""
         self._refresh()
         if group.group_id not in self._measured:  # it has only just been elected
@@ -72,7 +72,7 @@ class FollowerRoom:
         disk = room.disk
         return self._backlog[disk] + self._accepted_before[disk] + self._accepted[disk] + size <= room.bytes
 
-    def _rooms_for(self, group: "Group") -> dict[NodeId, Room]:
+    def _rooms_for(self, group: Group) -> dict[NodeId, Room]:
         """Return the rooms of the group's full followers that have a current report."""
         rooms = {}
         for node in group.followers.with_full_disks():
@@ -95,7 +95,7 @@ class FollowerRoom:
                 if group.leads:
                     self._measure(group)
 
-    def _measure(self, group: "Group") -> None:
+    def _measure(self, group: Group) -> None:
         """Add what the group's full followers lack, unless a majority does without them: they then store nothing."""
         self._measured.add(group.group_id)
         followers, voters = group.followers, group.configuration.voters

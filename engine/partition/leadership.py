@@ -11,12 +11,12 @@ if TYPE_CHECKING:
     from engine.partition.partition import Partition
 
 
-async def is_confirmed_leader(partition: "Partition") -> bool:
+async def is_confirmed_leader(partition: Partition) -> bool:
     """Return whether a majority confirms that this replica leads. The caller must apply a timeout."""
     return await read_index(partition) is not None
 
 
-async def read_index(partition: "Partition") -> int | None:
+async def read_index(partition: Partition) -> int | None:
     """Return the committed offset if a majority confirms that this replica leads. The caller must apply a timeout."""
     if partition.group is None:
         return partition.high_watermark if partition.leads else None

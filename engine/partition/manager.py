@@ -78,7 +78,7 @@ class PartitionManager:
     """The owner of a shard's partitions. Loop thread only; opening and deleting are idempotent."""
 
     def __init__(
-        self, storage: "Storage", clock: Clock, cluster: ClusterTopics, groups: "GroupManager | None" = None
+        self, storage: Storage, clock: Clock, cluster: ClusterTopics, groups: GroupManager | None = None
     ) -> None:
         """`groups` is required for partitions with more than one replica."""
         self._storage = storage
@@ -252,7 +252,7 @@ class PartitionManager:
             log, topic_id, leader_epoch, config, voters, is_only_replica=is_only_replica
         )
 
-    def set_archive(self, log: "Log", archived: tuple[int, int], *, is_verified: bool) -> None:
+    def set_archive(self, log: Log, archived: tuple[int, int], *, is_verified: bool) -> None:
         """Give a log the range of its archive, which is not verified from an unsafe recovery until its next manifest."""
         if is_verified:
             self._unverified.pop(log.log_id, None)
@@ -261,7 +261,7 @@ class PartitionManager:
             archived = _undisputed(log, archived, self._returned_ends.get(log.log_id, 0))
         log.set_archive(*archived)
 
-    def _resume_epoch(self, log: "Log", assigned: int, config: TopicConfig) -> int:
+    def _resume_epoch(self, log: Log, assigned: int, config: TopicConfig) -> int:
         """Return the leader epoch of an unreplicated log: a new one if it may have lost its end."""
         epoch = self._storage.epoch_floors.resume(
             log.log_id, assigned=assigned, latest=log.epochs.latest, write_caching=config.write_caching
@@ -291,7 +291,7 @@ class PartitionManager:
 
     async def _open_with_log(
         self,
-        log: "Log",
+        log: Log,
         topic_id: UUID,
         leader_epoch: int,
         config: TopicConfig,
@@ -336,7 +336,7 @@ class PartitionManager:
 
     async def _get_or_create_log(
         self, name: TopicPartition, log_id: int, config: TopicConfig, first_offset: int
-    ) -> "Log":
+    ) -> Log:
         log = self._storage.logs.get(log_id)
         if log is not None and log.partition != name:
             # The cluster's metadata was rolled back, and the log id has been reused.
@@ -353,7 +353,7 @@ class PartitionManager:
         return log
 
     async def _prepare_unreplicated(
-        self, log: "Log", config: TopicConfig, archived: tuple[int, int], returned_end: int
+        self, log: Log, config: TopicConfig, archived: tuple[int, int], returned_end: int
     ) -> None:
         """Prepare an unreplicated log for use, accepting the loss of records that no other replica can restore."""
         await self._storage.lost.continue_unreplicated(log)
@@ -486,7 +486,7 @@ class PartitionManager:
             del self._replicas[topic]
             self._names.pop(partition.topic_id, None)
 
-    async def replace_logs(self, logs: Sequence["Log"]) -> None:
+    async def replace_logs(self, logs: Sequence[Log]) -> None:
         """Reopen replicas whose files are missing (`FileWatch.missing`) on empty logs, which their leaders refill.
 
         Logs without an open Raft group are left alone. Raises `StorageError`, `CodecError` or `OSError`.
@@ -521,12 +521,12 @@ class PartitionManager:
             else:
                 pending = {}
 
-    def _replica_of_log(self, log: "Log") -> Partition | None:
+    def _replica_of_log(self, log: Log) -> Partition | None:
         """Return the replica of a Raft group that uses `log`, if any."""
         partition = self.replica(*log.partition)
         return partition if partition is not None and partition.log is log and partition.group else None
 
-    async def _replace(self, reasons: Mapping["Log", str | None]) -> None:
+    async def _replace(self, reasons: Mapping[Log, str | None]) -> None:
         """Reopen replicas on empty logs; `reasons` is as for `Storage.discard_logs`."""
         async with self._replace_lock:
             replicas = [
@@ -612,7 +612,7 @@ class PartitionManager:
             await self._close_replica_of(log)
             await self._storage.delete_log(log)
 
-    async def _close_replica_of(self, log: "Log") -> None:
+    async def _close_replica_of(self, log: Log) -> None:
         partition = self.replica(*log.partition)
         if partition is not None and partition.log is log:
             self._unregister(partition)
@@ -687,7 +687,7 @@ class PartitionManager:
 
     async def read_archived(
         self, partition: Partition, offset: int, bytes_max: int, isolation: int = READ_COMMITTED
-    ) -> "ArchivedRead | None":
+    ) -> ArchivedRead | None:
         """Read the records at `offset` from object storage, or return None if the local log serves it. Raises
         `PartitionError`.
         """
@@ -706,7 +706,7 @@ class PartitionManager:
         timestamp: int,
         isolation: int = READ_UNCOMMITTED,
         *,
-        run: "Callable[[BatchSearch], Awaitable[Found]] | None" = None,
+        run: Callable[[BatchSearch], Awaitable[Found]] | None = None,
     ) -> ListedOffset:
         """Look up the offset for a timestamp in the local log and in object storage."""
         if self.archived is None:
@@ -737,12 +737,12 @@ class PartitionManager:
         self._names.clear()
 
 
-def _pause_cleanup(log: "Log") -> None:
+def _pause_cleanup(log: Log) -> None:
     """Stop retention and compaction of the log until a partition has opened on it."""
     log.delete_limit = log.local_start_offset
 
 
-def _undisputed(log: "Log", archived: tuple[int, int], returned_end: int) -> tuple[int, int]:
+def _undisputed(log: Log, archived: tuple[int, int], returned_end: int) -> tuple[int, int]:
     """Return the part of an archive from which the log cannot differ: what precedes it, and what it downloads."""
     start, end = archived[0], min(archived[1], max(log.local_start_offset, returned_end))
     return (start, end) if start < end else (0, 0)

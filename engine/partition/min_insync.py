@@ -31,7 +31,7 @@ class MinInsyncWaiters:
 
     __slots__ = ("_partition", "_waiting", "room")
 
-    def __init__(self, partition: "Partition") -> None:
+    def __init__(self, partition: Partition) -> None:
         self._partition = partition
         self._waiting = CommitQueue()
         self.room: FollowerRoom | None = None

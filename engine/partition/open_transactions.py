@@ -30,7 +30,7 @@ class OpenTransactions:
     def __init__(self) -> None:
         self._survey = Survey(OPEN_TRANSACTION)
 
-    def check(self, partitions: "Iterable[Partition]", now_s: float) -> None:
+    def check(self, partitions: Iterable[Partition], now_s: float) -> None:
         """Report the topics in which one transaction has been the oldest open one for `BLOCKED_S`."""
         for partition in partitions:
             transactions = partition.producers.transactions

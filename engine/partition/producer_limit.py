@@ -43,7 +43,7 @@ class ProducerLimit:
     """A periodic task that evicts the least recently used producer entries above the limit."""
 
     def __init__(
-        self, partitions: "Iterable[Partition]", entries_max: Callable[[], int], count: Callable[[int], int]
+        self, partitions: Iterable[Partition], entries_max: Callable[[], int], count: Callable[[int], int]
     ) -> None:
         """`count` returns the number of entries in all partitions, given the limit; see `ProducerUpkeep.count`."""
         self._count = count
@@ -111,7 +111,7 @@ class ProducerLimit:
             return None
         return sorted(samples)[min((excess - 1) // stride, len(samples) - 1)]
 
-    async def _states(self) -> "AsyncIterator[ProducerStates]":
+    async def _states(self) -> AsyncIterator[ProducerStates]:
         pacer = Pacer(ENTRIES_PER_ITERATION)
         for partition in list(self._partitions):
             yield partition.producers

@@ -21,7 +21,7 @@ class ProducerUpkeep:
     """The number of producer entries of each replica, and the last use of its oldest one. Loop thread only."""
 
     def __init__(
-        self, storage: "Storage", clock: Clock, replica: "Callable[[str, int], Partition | None]"
+        self, storage: Storage, clock: Clock, replica: Callable[[str, int], Partition | None]
     ) -> None:
         """`replica` looks up an open replica by topic and index."""
         self._logs = storage.logs
@@ -90,7 +90,7 @@ class ProducerUpkeep:
             if partition is not None
         )
 
-    def _note_changes(self, logs: "list[Log]") -> None:
+    def _note_changes(self, logs: list[Log]) -> None:
         for log in logs:
             self._recount(log.log_id)
             self._last_uses.schedule(log.log_id, EVERY_ROUND)
@@ -102,7 +102,7 @@ class ProducerUpkeep:
             self._counts[log_id] = count
             self._total += count
 
-    def _partition(self, log_id: int) -> "Partition | None":
+    def _partition(self, log_id: int) -> Partition | None:
         log = self._logs.get(log_id)
         partition = None if log is None else self._replica(*log.partition)
         return partition if partition is not None and partition.log is log else None

@@ -96,7 +96,7 @@ def _entries(partition: Partition, header: BatchHeader, batch: memoryview, start
 class _Append:
     __slots__ = ("done", "records", "size")
 
-    def __init__(self, records: Sequence[KeyValue], done: "asyncio.Future[int]") -> None:
+    def __init__(self, records: Sequence[KeyValue], done: asyncio.Future[int]) -> None:
         self.records = records
         self.done = done
         self.size = sum(len(key or b"") + len(value or b"") for key, value in records)

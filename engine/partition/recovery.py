@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 _logger = logging.getLogger("engine.partition")
 
 
-def decode_producer_state(state: bytes, log: "Log") -> ProducerStates:
+def decode_producer_state(state: bytes, log: Log) -> ProducerStates:
     """Decode another replica's `ProducerStates.before` snapshot. Return an empty state if it is invalid."""
     try:
         return ProducerStates.from_bytes(state) if state else ProducerStates()
@@ -26,13 +26,13 @@ def decode_producer_state(state: bytes, log: "Log") -> ProducerStates:
         return ProducerStates()
 
 
-def record_batch(states: ProducerStates, header: "BatchHeader", batch: "Buffer", now_ms: int) -> None:
+def record_batch(states: ProducerStates, header: BatchHeader, batch: Buffer, now_ms: int) -> None:
     states.record(header, header.max_timestamp if header.log_append_time else -1, now_ms)
     if header.is_transactional:
         states.record_transactional(header, batch)
 
 
-def restore_producers(log: "Log", clock: Clock) -> ProducerStates:
+def restore_producers(log: Log, clock: Clock) -> ProducerStates:
     """Like `load_producers`, but blocks on the disk, and includes the write queue."""
     scan = _ProducerScan(log, clock)
     while scan.offset < log.durable_offset:
@@ -47,7 +47,7 @@ def restore_producers(log: "Log", clock: Clock) -> ProducerStates:
     return scan.states
 
 
-async def load_producers(log: "Log", clock: Clock, *, skip_damage: bool = True) -> ProducerStates:
+async def load_producers(log: Log, clock: Clock, *, skip_damage: bool = True) -> ProducerStates:
     """Rebuild a partition's producer state from its log, to which nothing is appended meanwhile.
 
     An invalid snapshot only causes a longer scan. By default damage is skipped, up to the end of the segment if its extent is
@@ -68,7 +68,7 @@ async def load_producers(log: "Log", clock: Clock, *, skip_damage: bool = True) 
     return scan.states
 
 
-async def load_only_copy(log: "Log", clock: Clock) -> ProducerStates:
+async def load_only_copy(log: Log, clock: Clock) -> ProducerStates:
     """Like `load_producers`, but raise `StorageSuspended` instead of skipping records that the disk may return soon."""
     scrubber = log.context.scrubber
     if log.damage:
@@ -85,7 +85,7 @@ async def load_only_copy(log: "Log", clock: Clock) -> ProducerStates:
 class _ProducerScan:
     """The producer state of a log below `offset`, starting from its snapshot."""
 
-    def __init__(self, log: "Log", clock: Clock) -> None:
+    def __init__(self, log: Log, clock: Clock) -> None:
         self._log = log
         self._now_ms = stamp_ms(clock)
         self.states = ProducerStates()
@@ -107,7 +107,7 @@ class _ProducerScan:
             self.states.forget_transactions()
         self.offset = max(self.offset, snapshot.offset)
 
-    def add(self, header: "BatchHeader", batch: "Buffer") -> None:
+    def add(self, header: BatchHeader, batch: Buffer) -> None:
         if header.producer_id >= 0 and header.base_offset >= self.offset:
             record_batch(self.states, header, batch, self._now_ms)
         self.offset = header.next_offset
@@ -124,7 +124,7 @@ class _ProducerScan:
             self.offset = _next_readable_offset(log, self.offset)
 
 
-def _next_readable_offset(log: "Log", offset: int) -> int:
+def _next_readable_offset(log: Log, offset: int) -> int:
     """Return the next readable offset after an unreadable `offset`: the end of the known damage, or the next
     segment.
     """

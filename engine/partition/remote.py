@@ -32,7 +32,7 @@ class SegmentBatches:
     has_empty: bool = False
     """Whether a batch may have no records."""
 
-    def within(self, bytes_max: int) -> "SegmentBatches":
+    def within(self, bytes_max: int) -> SegmentBatches:
         """Return as many of the batches as fit, at least the first."""
         if self.bytes <= bytes_max:
             return self
@@ -56,7 +56,7 @@ class SegmentBatches:
             self.has_empty,
         )
 
-    def without_empty(self) -> "SegmentBatches":
+    def without_empty(self) -> SegmentBatches:
         """Return a copy of the first batches without the empty ones, possibly none; blocks on the disk."""
         first = self.within(FILTERED_BYTES_MAX)
         kept = bytearray()
@@ -68,7 +68,7 @@ class SegmentBatches:
         next_offset = offsets[-1] if offsets else first.next_offset
         return SegmentBatches((memoryview(kept),), len(kept), next_offset, ends, offsets)
 
-    def below(self, upto: int) -> "SegmentBatches":
+    def below(self, upto: int) -> SegmentBatches:
         """Return the batches that end at or before `upto`, possibly none."""
         count = bisect_right(self.next_offsets, upto)
         if count == len(self.next_offsets):

@@ -34,14 +34,14 @@ class ListedOffset(NamedTuple):
 NO_MATCH = ListedOffset(-1, -1, -1)
 
 
-def is_local_boundary(partition: "Partition", timestamp: int) -> bool:
+def is_local_boundary(partition: Partition, timestamp: int) -> bool:
     """Return whether `boundary_offset` gives the whole result, with no search and no object storage."""
     if timestamp == EARLIEST:  # the epoch of an archived record may be known only to the archive
         return partition.log.start_offset >= partition.log.local_start_offset
     return timestamp == LATEST
 
 
-def require_local_search(partition: "Partition", timestamp: int) -> None:
+def require_local_search(partition: Partition, timestamp: int) -> None:
     """Raise `PartitionError` for a search by time that would miss records because their archive is unavailable."""
     log = partition.log
     if (timestamp >= 0 or timestamp == MAX_TIMESTAMP) and log.start_offset < log.local_start_offset:
@@ -51,7 +51,7 @@ def require_local_search(partition: "Partition", timestamp: int) -> None:
         )
 
 
-def boundary_offset(partition: "Partition", timestamp: int, isolation: int) -> ListedOffset:
+def boundary_offset(partition: Partition, timestamp: int, isolation: int) -> ListedOffset:
     """Resolve LATEST, EARLIEST or EARLIEST_LOCAL."""
     if timestamp == LATEST:
         return ListedOffset(partition.readable_upto(isolation), -1, partition.leader_epoch)
@@ -60,7 +60,7 @@ def boundary_offset(partition: "Partition", timestamp: int, isolation: int) -> L
     return ListedOffset(offset, -1, _epoch_at(partition, offset))
 
 
-async def find_offset(partition: "Partition", timestamp: int, isolation: int, run: "Run") -> ListedOffset:
+async def find_offset(partition: Partition, timestamp: int, isolation: int, run: Run) -> ListedOffset:
     """Find the first committed record at or after `timestamp` ms, or resolve a special negative timestamp.
 
     Raises `PartitionError`: UNSUPPORTED_VERSION for an unknown negative value, or KAFKA_STORAGE_ERROR.
@@ -82,7 +82,7 @@ async def find_offset(partition: "Partition", timestamp: int, isolation: int, ru
     return NO_MATCH if match is None else ListedOffset(match.offset, match.timestamp, match.leader_epoch)
 
 
-def _epoch_at(partition: "Partition", offset: int) -> int:
+def _epoch_at(partition: Partition, offset: int) -> int:
     """The leader epoch of the record at `offset`; the current one where the log does not know."""
     epoch = partition.log.epochs.epoch_at(offset)
     return partition.leader_epoch if epoch < 0 else epoch

@@ -91,7 +91,7 @@ class AbortedTransactions:
             del column[at:]
         return taken
 
-    def _columns(self) -> "tuple[array[int], ...]":
+    def _columns(self) -> tuple[array[int], ...]:
         return self._producers, self._firsts, self._markers, self._undecided
 
     def to_bytes(self) -> bytes:
@@ -111,7 +111,7 @@ class AbortedTransactions:
         return at
 
 
-def _big_endian(column: "array[int]") -> "array[int]":
+def _big_endian(column: array[int]) -> array[int]:
     if sys.byteorder == "little":
         column = column[:]
         column.byteswap()
@@ -208,7 +208,7 @@ class Transactions:
             ]
         )
 
-    def before(self, offset: int) -> "Transactions":
+    def before(self, offset: int) -> Transactions:
         """Return the transactions that were open at `offset` (at most the high watermark), for a log that
         starts there.
         """
@@ -223,7 +223,7 @@ class Transactions:
         return transactions
 
     @classmethod
-    def read(cls, data: memoryview, at: int) -> "tuple[Transactions, int]":
+    def read(cls, data: memoryview, at: int) -> tuple[Transactions, int]:
         """Decode the output of `to_bytes` at position `at`; return it with its end position. Raises `struct.error`."""
         transactions = cls()
         (count,) = _COUNT.unpack_from(data, at)

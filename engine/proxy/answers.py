@@ -36,12 +36,12 @@ class Response(NamedTuple):
 class Stream(NamedTuple):
     """A streaming response."""
 
-    chunks: AsyncGenerator[bytes, None]
+    chunks: AsyncGenerator[bytes]
     end: Callable[[], None]
     """Must be called once, when the stream ends."""
 
 
-async def while_connected(receive: "Receive", work: "Coroutine[object, object, T]") -> T:
+async def while_connected(receive: Receive, work: Coroutine[object, object, T]) -> T:
     """Await `work`, but cancel it and raise `ClientDisconnected` if the client disconnects. The body must have been read."""
 
     async def wait_for_disconnect() -> None:
@@ -64,7 +64,7 @@ class Sender:
     """Sends the response to one request."""
 
     def __init__(
-        self, scope: "Scope", send: "Send", budget: "Budget", extra_headers: Iterable[tuple[bytes, bytes]]
+        self, scope: Scope, send: Send, budget: Budget, extra_headers: Iterable[tuple[bytes, bytes]]
     ) -> None:
         self._scope = scope
         self._send = send

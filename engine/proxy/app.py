@@ -58,26 +58,26 @@ PREFLIGHT: Headers = (
 class Service(NamedTuple):
     """The dependencies of the application."""
 
-    cluster: "Cluster"
-    settings: "ProxyConfig"
-    logins: "LoginRules"
-    sessions: "Sessions"
-    consumers: "Consumers"
-    streams: "Streams"
-    budget: "Budget"
-    metrics: "HttpMetrics"
-    audit: "RequestAudit"
+    cluster: Cluster
+    settings: ProxyConfig
+    logins: LoginRules
+    sessions: Sessions
+    consumers: Consumers
+    streams: Streams
+    budget: Budget
+    metrics: HttpMetrics
+    audit: RequestAudit
     """Audits authentications; operations are audited as Kafka requests."""
-    freshness: "Freshness"
-    forward: "Forward"
+    freshness: Freshness
+    forward: Forward
 
 
-def proxy_app(service: Service) -> "Callable[[], ASGIApp]":
+def proxy_app(service: Service) -> Callable[[], ASGIApp]:
     """Return the factory for `HttpServer.serve_lazily`, which imports the HTTP library and builds the application."""
     return partial(_build, service)
 
 
-def _build(service: Service) -> "ASGIApp":
+def _build(service: Service) -> ASGIApp:
     from starlette.responses import JSONResponse
 
     from engine.http.fence import Fence, Need
@@ -92,7 +92,7 @@ def _build(service: Service) -> "ASGIApp":
             return Need.LOCAL_ACCESS
         return Need.UNFENCED if method != "POST" and _LISTING.fullmatch(path.strip("/")) else Need.ACCESS
 
-    def error(scope: "Scope", status: int, message: str) -> JSONResponse:
+    def error(scope: Scope, status: int, message: str) -> JSONResponse:
         code = UNAVAILABLE if status == 503 else status
         response = JSONResponse({"error_code": code, "message": message}, status, media_type=CONTROL)
         response.raw_headers += _cross_origin(scope)
@@ -106,11 +106,11 @@ def _build(service: Service) -> "ASGIApp":
 class _Application:
     """The ASGI entry point: routes each request, with a timeout, metrics and error handling."""
 
-    def __init__(self, service: Service, routes: "Sequence[Route]") -> None:
+    def __init__(self, service: Service, routes: Sequence[Route]) -> None:
         self._service = service
         self._routes = routes
 
-    async def __call__(self, scope: "Scope", receive: "Receive", send: "Send") -> None:
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         from engine.proxy.answers import ClientDisconnected, Sender, Stream, while_connected
 
         if scope["type"] != "http":
@@ -135,8 +135,8 @@ class _Application:
             metrics.requests -= 1
 
     async def _handle_with_errors(
-        self, scope: "Scope", receive: "Receive", sender: "Sender"
-    ) -> "Response | Stream | None":
+        self, scope: Scope, receive: Receive, sender: Sender
+    ) -> Response | Stream | None:
         """Handle a request and map any failure to an error response. Returns None if nothing is left to send."""
         from engine.proxy.answers import ClientDisconnected
 
@@ -163,9 +163,7 @@ class _Application:
             return None
         return _error_response(rejection)
 
-    async def _handle(
-        self, scope: "Scope", receive: "Receive", sender: "Sender"
-    ) -> "Response | Stream | None":
+    async def _handle(self, scope: Scope, receive: Receive, sender: Sender) -> Response | Stream | None:
         from starlette.requests import Request
 
         from engine.http.body import BodyRefused, read_body
@@ -204,7 +202,7 @@ class _Application:
                 receive, timed(scope, quotas.timed(client, partial(endpoint, request, body)))
             )
 
-    def _endpoint(self, scope: "Scope") -> "tuple[Endpoint, Mapping[str, object]]":
+    def _endpoint(self, scope: Scope) -> tuple[Endpoint, Mapping[str, object]]:
         from starlette.routing import Match
 
         methods: set[str] = set()
@@ -219,7 +217,7 @@ class _Application:
             raise ProxyError(405, f"HTTP 405 Method Not Allowed: use {candidate}")
         raise ProxyError(404, "HTTP 404 Not Found")
 
-    async def _client(self, scope: "Scope") -> Client:
+    async def _client(self, scope: Scope) -> Client:
         """Authenticate the request and audit the attempt. Raises `ProxyError` on failure."""
         from engine.http.audited import USER, describe_for_audit
         from engine.http.credentials import CLAIMED_USER
@@ -236,7 +234,7 @@ class _Application:
                 self._service.audit.note(describe_for_audit(scope, status))
         return client
 
-    async def _authenticate(self, scope: "Scope") -> Client:
+    async def _authenticate(self, scope: Scope) -> Client:
         from engine.http.login import (
             TOKEN_EXPIRES,
             LoginRefused,
@@ -268,13 +266,13 @@ class _Application:
         return Client(user, client_host(scope), login)
 
 
-def _cross_origin(scope: "Scope") -> "Headers":
+def _cross_origin(scope: Scope) -> Headers:
     """Return the CORS headers for the request's origin. `Guard` has already rejected origins that are not allowed."""
     origin = next((value for name, value in scope["headers"] if name == b"origin"), None)
     return () if origin is None else ((b"access-control-allow-origin", origin), (b"vary", b"Origin"))
 
 
-def _error_response(error: ProxyError) -> "Response":
+def _error_response(error: ProxyError) -> Response:
     from engine.proxy.answers import Response
 
     body = json.dumps({"error_code": error.code, "message": error.message}, separators=(",", ":")).encode()

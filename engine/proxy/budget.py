@@ -34,7 +34,7 @@ class Reservation:
 
     __slots__ = ("_budget", "_fairness_key", "size")
 
-    def __init__(self, budget: "Budget", fairness_key: str) -> None:
+    def __init__(self, budget: Budget, fairness_key: str) -> None:
         self._budget = budget
         self._fairness_key = fairness_key
         self.size = 0

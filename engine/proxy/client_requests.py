@@ -111,7 +111,7 @@ class ProxyCluster:
             ],
         )
 
-    def may(self, client: ports.Client, operation: "Operation", resource: "Resource", name: str) -> bool:
+    def may(self, client: ports.Client, operation: Operation, resource: Resource, name: str) -> bool:
         """Return whether the ACLs allow the operation."""
         return self._permissions(client).may(operation, resource, name)
 

@@ -56,7 +56,7 @@ class Committed(NamedTuple):
 class Options(NamedTuple):
     """The options that a client sets when it creates a consumer."""
 
-    format: "Format | None"
+    format: Format | None
     """The record format for requests that accept any."""
     reset: int
     """The position to use without a committed offset: `EARLIEST` or `LATEST`."""
@@ -70,7 +70,7 @@ class Consumer:
     """A consumer that subscribes through a classic group or is assigned partitions manually. Loop thread only."""
 
     def __init__(
-        self, cluster: Cluster, client: Client, group: str, options: Options, settings: "ProxyClientConfig"
+        self, cluster: Cluster, client: Client, group: str, options: Options, settings: ProxyClientConfig
     ) -> None:
         loop = asyncio.get_running_loop()
         self._cluster = cluster
@@ -194,7 +194,7 @@ class Consumer:
             self.reading.release()
 
     async def read(
-        self, client: Client, reservation: "Reservation", *, max_bytes: int, timeout_ms: int
+        self, client: Client, reservation: Reservation, *, max_bytes: int, timeout_ms: int
     ) -> tuple[list[Fetched], Mapping[TopicPartition, int]]:
         """Poll for records; also return the positions to pass to `move` after delivery. Raises `ProxyError`."""
         until = self._time() + timeout_ms / 1000

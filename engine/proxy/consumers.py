@@ -100,7 +100,7 @@ class Consumers:
         if not self._by_client[fairness_key]:
             del self._by_client[fairness_key]
 
-    def _leave(self, consumer: Consumer) -> "asyncio.Task[None]":
+    def _leave(self, consumer: Consumer) -> asyncio.Task[None]:
         return self._leaving.spawn(consumer.close(), "HTTP consumer leaves")
 
     async def _remove_idle(self) -> None:

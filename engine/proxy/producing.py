@@ -33,7 +33,7 @@ async def produce(
     concurrency = asyncio.Semaphore(PARTITIONS_AT_ONCE)
     batch_bytes_max = min(cluster.batch_bytes_max(topic), BATCH_BYTES_MAX)
 
-    async def write(partition: int, records: "Sequence[NewRecord]") -> dict[str, int | str]:
+    async def write(partition: int, records: Sequence[NewRecord]) -> dict[str, int | str]:
         first, written = -1, 0
         try:
             async with concurrency:

@@ -169,7 +169,7 @@ def _bytes(records: Iterable[Record]) -> int:
     return sum(len(record.key or b"") + len(record.value or b"") for record in records)
 
 
-async def cancel_reads(tasks: "Collection[asyncio.Future[Any]]") -> None:
+async def cancel_reads(tasks: Collection[asyncio.Future[Any]]) -> None:
     """Cancel the tasks and wait for them."""
     for task in tasks:
         task.cancel()
@@ -206,7 +206,7 @@ async def offset_at(cluster: Cluster, client: Client, tp: TopicPartition, time_m
     raise ProxyError(KAFKA_ERROR, f"{tp[0]}-{tp[1]} has no end offset")
 
 
-def partition_entries(topics: Iterable[Any]) -> "Iterable[tuple[TopicPartition, Any]]":
+def partition_entries(topics: Iterable[Any]) -> Iterable[tuple[TopicPartition, Any]]:
     """Yield ((topic, partition), entry) for each partition of a response that is grouped by topic."""
     for topic in topics:
         for partition in topic.partitions:

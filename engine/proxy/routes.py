@@ -46,7 +46,7 @@ Endpoint: TypeAlias = Callable[[Request, bytes], Coroutine[object, object, Respo
 class Endpoints:
     """The endpoint handlers. Each takes the request and its body."""
 
-    def __init__(self, service: "Service") -> None:
+    def __init__(self, service: Service) -> None:
         self._cluster, self._settings = service.cluster, service.settings
         self._consumers, self._streams = service.consumers, service.streams
         self._budget = service.budget

@@ -32,7 +32,7 @@ class Login(NamedTuple):
 class Sessions:
     """Issues the `Login` objects of one proxy. Loop thread only."""
 
-    def __init__(self, logins: "Logins", login_required: Callable[[int], bool], clock: Clock) -> None:
+    def __init__(self, logins: Logins, login_required: Callable[[int], bool], clock: Clock) -> None:
         """`login_required` returns whether a port requires authentication."""
         self._logins = logins
         self._login_required = login_required

@@ -94,7 +94,7 @@ class Streams:
         if not self._by_client[fairness_key]:
             del self._by_client[fairness_key]
 
-    async def _events(self, client: Client, tail: Tail, reader: Reader) -> AsyncGenerator[bytes, None]:
+    async def _events(self, client: Client, tail: Tail, reader: Reader) -> AsyncGenerator[bytes]:
         """Yield chunks of events until the broker stops or the client loses access."""
         loop = asyncio.get_running_loop()
         started = last_sent_at = loop.time()

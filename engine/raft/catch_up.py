@@ -35,7 +35,7 @@ class Recovery:
 
     def __init__(
         self,
-        storage: "Storage",
+        storage: Storage,
         loop: asyncio.AbstractEventLoop,
         *,
         bytes_per_second: int,
@@ -77,7 +77,7 @@ class Recovery:
         """Whether a queued read is waiting for the rate limit."""
         return bool(self._waiting) and self._throttled_until > self._loop.time()
 
-    def request(self, group: "ReadingGroup", request: ReadRequest) -> None:
+    def request(self, group: ReadingGroup, request: ReadRequest) -> None:
         """Queue `request`; the result goes to `Group.read_done`."""
         self._waiting.append((group, request))
         self._schedule_next_read()
@@ -110,14 +110,14 @@ class Recovery:
                 task.add_done_callback(self._read_ended)
         self._schedule_next_read()
 
-    def _read_ended(self, task: "asyncio.Task[None]") -> None:
+    def _read_ended(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
         error = None if task.cancelled() else task.exception()
         if error is not None:
             self._loop.call_exception_handler({"message": "a read for a follower failed", "exception": error})
         self._schedule_next_read()
 
-    async def _read(self, group: "ReadingGroup", request: ReadRequest) -> None:
+    async def _read(self, group: ReadingGroup, request: ReadRequest) -> None:
         log = group.log
         generation = log.generation
         limit = min(request.upto, log.durable_offset)
@@ -145,11 +145,11 @@ class Recovery:
             return
         self._verify_and_deliver(group, request, read, limit, data, has_more=has_more)
 
-    async def _locate(self, log: "Log", offset: int, bytes_max: int, limit: int) -> LogRead:
+    async def _locate(self, log: Log, offset: int, bytes_max: int, limit: int) -> LogRead:
         read = partial(read_from, log, offset, bytes_max, limit)
         return await log.context.files.readers.when_cached(self, read)
 
-    async def _has_batch(self, log: "Log", offset: int, limit: int) -> bool:
+    async def _has_batch(self, log: Log, offset: int, limit: int) -> bool:
         """Return whether the log may have a batch in [offset, limit)."""
         try:
             read = await self._locate(log, offset, 1, limit)
@@ -159,7 +159,7 @@ class Recovery:
 
     def _verify_and_deliver(
         self,
-        group: "ReadingGroup",
+        group: ReadingGroup,
         request: ReadRequest,
         read: LogRead,
         limit: int,
@@ -207,7 +207,7 @@ class Recovery:
         else:
             self._deliver(group, request, end, parts)
 
-    def _deliver(self, group: "ReadingGroup", request: ReadRequest, end: int, parts: list[Buffer]) -> None:
+    def _deliver(self, group: ReadingGroup, request: ReadRequest, end: int, parts: list[Buffer]) -> None:
         run = Run(request.offset, end, group.term_at(request.offset), sum(map(len, parts)))
         group.read_done(request.peer, request.offset, run, parts)
 

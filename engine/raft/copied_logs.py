@@ -48,12 +48,12 @@ class LogOrigin(IntEnum):
 _UNKNOWN = LogSummary(LogOrigin.UNKNOWN)
 
 
-def _end(group: "GroupState") -> tuple[int, int, int]:
+def _end(group: GroupState) -> tuple[int, int, int]:
     log = group.core.log
     return log.last_term, log.end.offset, log.end.marks
 
 
-def _outranks(other: LogSummary, node: NodeId, group: "GroupState") -> bool:
+def _outranks(other: LogSummary, node: NodeId, group: GroupState) -> bool:
     """Return whether electing the copy in `group` could lose entries that `node` has."""
     would_refuse = other.origin == LogOrigin.DOUBTFUL and node in group.configuration.voters
     return other.origin == LogOrigin.ORIGINAL or (not would_refuse and other[1:] > _end(group))
@@ -62,7 +62,7 @@ def _outranks(other: LogSummary, node: NodeId, group: "GroupState") -> bool:
 class CopiedLogs:
     """A shard's copied logs that are not decided yet. Loop thread only."""
 
-    def __init__(self, manager: "RecoveringShard", network: Network) -> None:
+    def __init__(self, manager: RecoveringShard, network: Network) -> None:
         self._manager = manager
         self._network = network
         self._undecided: dict[int, None] = {}
@@ -71,13 +71,13 @@ class CopiedLogs:
         self._task = BackgroundTask(self._run, "decisions about copied logs")
         Method.LOG_ORIGINS.serve(network, self._handle)
 
-    def opened(self, group: "RecoveringGroup") -> None:
+    def opened(self, group: RecoveringGroup) -> None:
         if self._manager.storage.lost.is_copied(group.group_id):
             group.core.recovery.is_undecided_copy = True
             self._undecided[group.group_id] = None
             self._task.start()
 
-    def leader_changed(self, group: "GroupState") -> None:
+    def leader_changed(self, group: GroupState) -> None:
         if group.leader is not None:
             self._never_led.discard(group.group_id)
 
@@ -88,7 +88,7 @@ class CopiedLogs:
         groups = map(self._manager.groups.get, group_ids)
         return [_UNKNOWN if each is None else LogSummary(self._origin(each), *_end(each)) for each in groups]
 
-    def _origin(self, group: "GroupState") -> LogOrigin:
+    def _origin(self, group: GroupState) -> LogOrigin:
         core = group.core
         if group.leader is not None or not (core.needs_refill or group.group_id in self._never_led):
             return LogOrigin.ORIGINAL
@@ -118,7 +118,7 @@ class CopiedLogs:
             if group is None or self._apply(group, summaries[group_id]):
                 del self._undecided[group_id]
 
-    def _other_replicas(self, group: "RecoveringGroup") -> set[NodeId]:
+    def _other_replicas(self, group: RecoveringGroup) -> set[NodeId]:
         """Prefer the controller's record, because the members in a copy may be outdated."""
         assignment = self._manager.assignment(group.log)
         nodes = (
@@ -132,7 +132,7 @@ class CopiedLogs:
         except RpcError:
             return []  # retried in the next round
 
-    def _apply(self, group: "RecoveringGroup", others: Mapping[NodeId, LogSummary]) -> bool:
+    def _apply(self, group: RecoveringGroup, others: Mapping[NodeId, LogSummary]) -> bool:
         """Act on the other replicas' responses, and return whether they were enough to decide."""
         lost = self._manager.storage.lost
         is_outranked = any(_outranks(summary, node, group) for node, summary in others.items())

@@ -58,10 +58,10 @@ class GroupManager:
         self,
         *,
         node: NodeId,
-        storage: "Storage",
+        storage: Storage,
         network: Network,
         loop: asyncio.AbstractEventLoop,
-        assignment: "Callable[[Log], Assignment | None]",
+        assignment: Callable[[Log], Assignment | None],
         config: DriverConfig | None = None,
         randomness: random.Random | None = None,
     ) -> None:
@@ -147,7 +147,7 @@ class GroupManager:
 
     async def open(
         self,
-        log: "Log",
+        log: Log,
         owner: GroupOwner,
         *,
         voters: tuple[NodeId, ...],
@@ -304,7 +304,7 @@ class GroupManager:
             self._wakeups.heartbeat_due(group)
             group.tick()
 
-    def deadline_tick(self, group: "WakingGroup") -> int | None:
+    def deadline_tick(self, group: WakingGroup) -> int | None:
         """Return the tick of the group's next timer. An election is due later if a fitter voter could win it."""
         core = group.core
         deadline = core.next_deadline_tick

@@ -16,7 +16,7 @@ class Followers:
 
     __slots__ = ("_core", "_manager")
 
-    def __init__(self, core: RaftCore, manager: "ShardState") -> None:
+    def __init__(self, core: RaftCore, manager: ShardState) -> None:
         self._core = core
         self._manager = manager
 

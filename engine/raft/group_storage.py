@@ -50,7 +50,7 @@ RETRY_S = 0.5
 class StorageEvents(Protocol):
     """Callbacks from the storage to the group."""
 
-    def durability_advanced(self, log: "Log | None" = None, /) -> None:
+    def durability_advanced(self, log: Log | None = None, /) -> None:
         """`generation`, `marks_durable`, `hard_state_durable` or the log's durable offset changed."""
 
     def batch_appended(self, header: BatchHeader, batch: Batch) -> None:
@@ -101,8 +101,8 @@ class GroupStorage:
 
     def __init__(
         self,
-        storage: "Storage",
-        log: "Log",
+        storage: Storage,
+        log: Log,
         stored: StoredGroup,
         events: StorageEvents,
         loop: asyncio.AbstractEventLoop,
@@ -262,7 +262,7 @@ class GroupStorage:
         """Remove all entries and restart the log at the reset's start, with `state` as its snapshot."""
         self._queue_truncation(reset.start, partial(self._reset, reset, state))
 
-    def start_moved(self, view: "LogView") -> None:
+    def start_moved(self, view: LogView) -> None:
         """The log start moved; marks below it are merged into the start's record."""
         if self.busy:
             self._queue.append(partial(self.start_moved, view))
@@ -376,7 +376,7 @@ class GroupStorage:
             self._queue.popleft()()
         self._events.durability_advanced()
 
-    def _truncation_ended(self, task: "asyncio.Task[None]") -> None:
+    def _truncation_ended(self, task: asyncio.Task[None]) -> None:
         error = None if task.cancelled() else task.exception()
         if error is not None:
             self._loop.call_exception_handler(
@@ -415,7 +415,7 @@ class GroupStorage:
     async def _replace_records(self) -> None:
         """Rewrite all records, retrying until it succeeds."""
 
-        def replaced(done: "asyncio.Future[bool]", number: int, error: StorageError | None) -> None:
+        def replaced(done: asyncio.Future[bool], number: int, error: StorageError | None) -> None:
             if error is None:  # not after the await, because later writes may finish in the same flush
                 self._has_gap = False
                 self.hard_state_durable = max(self.hard_state_durable, number)
@@ -433,7 +433,7 @@ class GroupStorage:
 
     # Log callbacks.
 
-    def _log_failed(self, log: "Log", error: StorageError) -> None:
+    def _log_failed(self, log: Log, error: StorageError) -> None:
         if log.state.has_stopped:
             self._events.failed(error)
         else:

@@ -48,7 +48,7 @@ def encode_pulse(vouched: Mapping[int, int], *, is_hub: bool) -> bytes:
 class Hubs:
     """One shard's view of the hubs."""
 
-    def __init__(self, shard: "ShardState", network: Network) -> None:
+    def __init__(self, shard: ShardState, network: Network) -> None:
         self.links: Links | None = None
         """None while every shard talks to every other."""
         self.on_links: Callable[[Links | None], None] = lambda _links: None

@@ -43,14 +43,14 @@ UNSTABLE_PEER = Kind(
 class InstabilityDetector:
     """The recent elections of a shard's groups and the recent outages of its peers. Loop thread only."""
 
-    def __init__(self, manager: "ShardState") -> None:
+    def __init__(self, manager: ShardState) -> None:
         self._manager = manager
         self._elections: dict[int, tuple[int, tuple[int, ...]]] = {}
         """The last term with a leader and the ticks of the latest elections, by group id."""
         self._returns: dict[NodeId, tuple[int | None, deque[int]]] = {}
         """The incarnation of each peer and the ticks at which it returned."""
 
-    def leader_changed(self, group: "GroupState") -> None:
+    def leader_changed(self, group: GroupState) -> None:
         """Count an election if the group has a leader in a new term."""
         term, ticks = self._elections.get(group.group_id, (-1, ()))
         if group.leader is None or group.term == term:

@@ -21,7 +21,7 @@ class Integrity(Enum):
     UNTRUSTED = "untrusted"
     """Any entry or vote may be missing or wrong. It accepts no entries, and is kept as a possible last copy."""
 
-    def after(self, event: "Event") -> "Integrity":
+    def after(self, event: Event) -> Integrity:
         """Return the state after `event`; one without a transition changes nothing."""
         return TRANSITIONS.get((self, event), self)
 

@@ -20,13 +20,13 @@ if TYPE_CHECKING:
 logger = logging.getLogger("engine.raft")
 
 
-def first_batch_offset(log: "Log") -> int:
+def first_batch_offset(log: Log) -> int:
     """Return the base offset of the batch that contains the log start offset, or that offset if no batch does."""
     start = log.local_start_offset
     return start if log.segment_at(start) else first_batch_range(log).start  # retention needs no read
 
 
-def first_batch_range(log: "Log") -> range:
+def first_batch_range(log: Log) -> range:
     """Return the offsets of the batch that contains the log start offset; an empty range there if no batch does.
 
     Raises `OSError` or `StorageSuspended` if the batch may be readable later: a Raft log that starts inside a batch cannot be copied.
@@ -43,12 +43,12 @@ def first_batch_range(log: "Log") -> range:
     return range(read.first_base_offset, read.next_offset)
 
 
-def read_from(log: "Log", offset: int, bytes_max: int, upto: int) -> LogRead:
+def read_from(log: Log, offset: int, bytes_max: int, upto: int) -> LogRead:
     """As `Log.read_cached`, but also returns the first batch if it starts before the log start offset."""
     return log.read_cached(max(offset, log.local_start_offset), bytes_max, upto)
 
 
-def initial_state(log: "Log", configuration: Configuration) -> StoredGroup:
+def initial_state(log: Log, configuration: Configuration) -> StoredGroup:
     """The metadata of a new group for this log, which is empty or was not replicated before.
 
     Each epoch of the data gets a term mark.

@@ -28,21 +28,21 @@ class Configuration:
         """Voters, then learners."""
         return self.voters + self.learners
 
-    def adding_voter(self, node: NodeId) -> "Configuration":
+    def adding_voter(self, node: NodeId) -> Configuration:
         """Return a configuration with `node` as a voter, promoting it if it is a learner."""
         return Configuration(
             voters=tuple(sorted({*self.voters, node})),
             learners=tuple(member for member in self.learners if member != node),
         )
 
-    def adding_learner(self, node: NodeId) -> "Configuration":
+    def adding_learner(self, node: NodeId) -> Configuration:
         """Return a configuration with `node` as a learner, demoting it if it is a voter."""
         return Configuration(
             voters=tuple(member for member in self.voters if member != node),
             learners=tuple(sorted({*self.learners, node})),
         )
 
-    def removing(self, node: NodeId) -> "Configuration":
+    def removing(self, node: NodeId) -> Configuration:
         return Configuration(
             voters=tuple(member for member in self.voters if member != node),
             learners=tuple(member for member in self.learners if member != node),

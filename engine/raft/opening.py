@@ -22,8 +22,8 @@ logger = logging.getLogger("engine.raft")
 
 
 async def restore(
-    storage: "Storage",
-    log: "Log",
+    storage: Storage,
+    log: Log,
     owner: GroupOwner,
     *,
     initial_members: Configuration,
@@ -61,13 +61,13 @@ async def restore(
     return stored, view
 
 
-def stored_integrity(storage: "Storage", log: "Log", stored: StoredGroup) -> Integrity:
+def stored_integrity(storage: Storage, log: Log, stored: StoredGroup) -> Integrity:
     """Return a replica's integrity according to its disk."""
     integrity = stored.integrity(storage.crashes)
     return integrity.after(Event.LOSS_DETECTED) if log.log_id in storage.lost else integrity
 
 
-def known_commit(log: "Log", view: LogView) -> Position:
+def known_commit(log: Log, view: LogView) -> Position:
     """Return the end of the compacted records or of a partly trimmed batch. Both are committed and cannot be truncated."""
     end = log.cleaned_offset
     if view.start.offset < log.local_start_offset:
@@ -75,7 +75,7 @@ def known_commit(log: "Log", view: LogView) -> Position:
     return view.position_at(end)[0] if end > log.local_start_offset else view.start
 
 
-def needs_rewrite(storage: "Storage", log: "Log", stored: StoredGroup) -> bool:
+def needs_rewrite(storage: Storage, log: Log, stored: StoredGroup) -> bool:
     """Return whether restored metadata must be written. That of a missing directory stays, as its files may return."""
     records = storage.key_value.items(log.log_id)
     is_missing = log.log_id in storage.lost and log.end_offset == 0 and START_KEY in records
@@ -83,7 +83,7 @@ def needs_rewrite(storage: "Storage", log: "Log", stored: StoredGroup) -> bool:
 
 
 async def _load_or_create(
-    storage: "Storage", log: "Log", initial_members: Configuration, term: int
+    storage: Storage, log: Log, initial_members: Configuration, term: int
 ) -> StoredGroup:
     stored = load(storage.key_value.items(log.log_id))
     if stored is None:
@@ -99,14 +99,14 @@ async def _load_or_create(
     return stored
 
 
-async def _lost_files_during_reset(storage: "Storage", log: "Log", stored: StoredGroup) -> bool:
+async def _lost_files_during_reset(storage: Storage, log: Log, stored: StoredGroup) -> bool:
     """Return whether an interrupted reset lacks its snapshot. Recovery cannot detect that loss in an empty log."""
     return log.end_offset < stored.start.offset and not await storage.in_background(
         lambda: has_staged_snapshot(storage.disk, log.directory)
     )
 
 
-async def _finish_reset(storage: "Storage", log: "Log", start_offset: int, owner: GroupOwner) -> None:
+async def _finish_reset(storage: Storage, log: Log, start_offset: int, owner: GroupOwner) -> None:
     """Complete a reset of an empty log that a crash may have interrupted."""
     interrupted = log.end_offset < start_offset
     if interrupted:

@@ -37,7 +37,7 @@ TIMEOUT_MS = 2_000
 class Refill:
     """The restoration of a shard's lost and unverified logs. Loop thread only."""
 
-    def __init__(self, manager: "RecoveringShard", network: Network) -> None:
+    def __init__(self, manager: RecoveringShard, network: Network) -> None:
         self._manager = manager
         self._network = network
         self._lost: dict[int, None] = {}
@@ -46,7 +46,7 @@ class Refill:
         Method.RECOVERY_END.serve(network, self._handle_recovery_ends)
         Method.HAS_ENTRY.serve(network, self._handle_has_entry)
 
-    def integrity_changed(self, group: "RecoveringGroup") -> None:
+    def integrity_changed(self, group: RecoveringGroup) -> None:
         """Track a replica that was opened incomplete, or whose integrity has changed."""
         log, integrity = group.log, group.core.integrity
         if integrity is Integrity.COMPLETE:
@@ -74,7 +74,7 @@ class Refill:
 
     # --- the replica that lost its log
 
-    def incomplete(self) -> list["RecoveringGroup"]:
+    def incomplete(self) -> list[RecoveringGroup]:
         """Return the groups whose replicas here are not complete."""
         groups = self._manager.groups
         return [
@@ -102,7 +102,7 @@ class Refill:
                 )
             )
 
-    async def _request_refill_ends(self, leader: NodeId, groups: list["RecoveringGroup"]) -> None:
+    async def _request_refill_ends(self, leader: NodeId, groups: list[RecoveringGroup]) -> None:
         requested = [(group, group.term) for group in groups[:GROUPS_MAX]]
         request = RecoveryRequest(
             self._manager.outbox.incarnation, [LostLog(group.group_id, term) for group, term in requested]
@@ -137,13 +137,13 @@ class Refill:
             ends.append(RecoveryEnd(position is not None, *(position or (0, 0))))
         return ends
 
-    def check_lost(self, group: "RecoveringGroup", missing: MissingEntries) -> None:
+    def check_lost(self, group: RecoveringGroup, missing: MissingEntries) -> None:
         """Ask a follower whether an acknowledged entry is missing; if so, the follower marks its log as lost."""
         key = group.group_id, missing.node
         if key not in self._checks and len(self._checks) < GROUPS_MAX:  # the core reports it again
             self._checks[key] = self._manager.loop.create_task(self._check_lost(group, missing))
 
-    async def _check_lost(self, group: "RecoveringGroup", missing: MissingEntries) -> None:
+    async def _check_lost(self, group: RecoveringGroup, missing: MissingEntries) -> None:
         term, position = group.term, missing.position
         request = HasEntryRequest(group.group_id, term, position.offset, position.marks, missing.term)
         try:
@@ -159,7 +159,7 @@ class Refill:
             group.process_ready()
 
 
-def _recovery_end(group: "RecoveringGroup", node: NodeId, incarnation: int) -> Position | None:
+def _recovery_end(group: RecoveringGroup, node: NodeId, incarnation: int) -> Position | None:
     try:
         position = group.core.refill(node, incarnation)
     except RaftRefusal:

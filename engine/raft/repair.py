@@ -44,8 +44,8 @@ class Repair:
 
     def __init__(
         self,
-        groups: Mapping[int, "RepairedGroup"],
-        storage: "Storage",
+        groups: Mapping[int, RepairedGroup],
+        storage: Storage,
         recovery: Recovery,
         network: Network,
         loop: asyncio.AbstractEventLoop,
@@ -62,7 +62,7 @@ class Repair:
         """Segments repaired since the start."""
         Method.READ_BATCHES.serve(network, self._handle_read_batches)
 
-    def add(self, group: "RepairedGroup") -> None:
+    def add(self, group: RepairedGroup) -> None:
         """Queue the group's log for repair; retried until it is intact."""
         self._damaged.setdefault(group.group_id, 0.0)
         self._wake.set()
@@ -129,7 +129,7 @@ class Repair:
             return False
         return not log.damage
 
-    async def _fetch(self, group: "RepairedGroup", damage: Damage, rewrite: SegmentRewrite) -> bool:
+    async def _fetch(self, group: RepairedGroup, damage: Damage, rewrite: SegmentRewrite) -> bool:
         """Copy all of `damage` from members that have it; False if a part of it is not available now."""
         offset = damage.start
         while offset < damage.end:
@@ -153,7 +153,7 @@ class Repair:
         return True
 
     def _handle_unrepairable(
-        self, group: "RepairedGroup", damage: Damage, statuses: dict[NodeId, ReadStatus]
+        self, group: RepairedGroup, damage: Damage, statuses: dict[NodeId, ReadStatus]
     ) -> None:
         lacking = {node for node, status in statuses.items() if status is ReadStatus.NEVER_RECEIVED}
         if group.core.leading is not None and was_never_committed(group.configuration.voters, lacking):
@@ -169,7 +169,7 @@ class Repair:
             damage.end,
         )
 
-    async def _request_batches(self, group: "RepairedGroup", node: NodeId, offset: int, end: int) -> Batches:
+    async def _request_batches(self, group: RepairedGroup, node: NodeId, offset: int, end: int) -> Batches:
         position, term = group.core.log.position_at(end)
         request = BatchesRequest(group.group_id, offset, end, position.marks, term, group.term)
         unavailable = Batches(ReadStatus.UNAVAILABLE, offset, b"")
@@ -223,7 +223,7 @@ class Repair:
         return Batches(ReadStatus.FOUND, min(read.next_offset, end), data)
 
 
-def _other_members(group: "RepairedGroup") -> list[NodeId]:
+def _other_members(group: RepairedGroup) -> list[NodeId]:
     """Return the other members, with the leader first because its log is the most complete."""
     others = [node for node in group.configuration.members if node != group.node]
     return sorted(others, key=lambda node: node != group.leader)

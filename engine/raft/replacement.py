@@ -26,7 +26,7 @@ class Replacements:
     The owner of a `requested` group closes it, calls `discard`, and opens it again on a new log.
     """
 
-    def __init__(self, manager: "RecoveringShard") -> None:
+    def __init__(self, manager: RecoveringShard) -> None:
         self._manager = manager
         self.requested: dict[RecoveringGroup, str | None] = {}
         """The open groups whose logs must be replaced, each with the reason to set it aside, or None to delete it."""
@@ -35,7 +35,7 @@ class Replacements:
         self._kept_bytes = 0
         """The size of the logs that this process has set aside; their copies need as much space again."""
 
-    def request(self, group: "RecoveringGroup", reason: Replacement) -> None:
+    def request(self, group: RecoveringGroup, reason: Replacement) -> None:
         """Have a follower's log replaced."""
         if group.group_id == CONTROLLER_GROUP and reason is Replacement.DIVERGED:
             # This broker has applied the conflicting records.
@@ -62,7 +62,7 @@ class Replacements:
             for listener in self.on_request:
                 listener(group)
 
-    def _has_room_for(self, group: "RecoveringGroup") -> bool:
+    def _has_room_for(self, group: RecoveringGroup) -> bool:
         """Return whether a redundant log is worth its disk space. A learner's partial copy never is."""
         storage = self._manager.storage
         room = max(storage.space.free_bytes - storage.config.min_free_bytes, 0) // 2
@@ -70,7 +70,7 @@ class Replacements:
             group.core.integrity is not Integrity.LEARNING and self._kept_bytes + group.log.size_bytes <= room
         )
 
-    async def discard(self, groups: Mapping["RecoveringGroup", str | None]) -> None:
+    async def discard(self, groups: Mapping[RecoveringGroup, str | None]) -> None:
         """Remove the logs of closed groups, and record that their successors are learning.
 
         Safe to repeat after a `StorageError` or `OSError`. A crash before the end leaves the logs untrusted.

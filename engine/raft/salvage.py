@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger("engine.raft")
 
 
-def follow_assignment(group: "RecoveringGroup", assignment: Assignment | None) -> None:
+def follow_assignment(group: RecoveringGroup, assignment: Assignment | None) -> None:
     """Waive a lost replica's promises where the controller's record allows that without a further request."""
     core = group.core
     if assignment is None or not core.lost_log:
@@ -46,7 +46,7 @@ def follow_assignment(group: "RecoveringGroup", assignment: Assignment | None) -
         core.waive(settled - {group.node})
 
 
-def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None:
+def accept_loss(group: RecoveringGroup, assignment: Assignment | None) -> None:
     """Let a replica vote, count and campaign with what it has, in an election among all assigned replicas."""
     core, members, term = group.core, group.configuration, group.term
     only_survivors = core.recovery.needs_all_votes  # the controller's own group has no assignment
@@ -68,7 +68,7 @@ def accept_loss(group: "RecoveringGroup", assignment: Assignment | None) -> None
     group.process_ready()
 
 
-async def continue_alone(storage: "Storage", log: "Log", stored: StoredGroup, node: NodeId) -> StoredGroup:
+async def continue_alone(storage: Storage, log: Log, stored: StoredGroup, node: NodeId) -> StoredGroup:
     """Return the metadata with which a partition's only replica continues, whatever it has lost."""
     if log.log_id in storage.lost:
         await storage.lost.continue_unreplicated(log)
@@ -81,7 +81,7 @@ async def continue_alone(storage: "Storage", log: "Log", stored: StoredGroup, no
     return stored
 
 
-async def match_records(log: "Log", stored: StoredGroup) -> StoredGroup:
+async def match_records(log: Log, stored: StoredGroup) -> StoredGroup:
     """Return metadata that covers all records of an untrusted log, so that it can be elected as the last copy."""
     view = stored.view(log.end_offset, log.epochs.entries())
     if view.end_offset < log.end_offset or log.end_offset < stored.start.offset:
@@ -102,7 +102,7 @@ async def match_records(log: "Log", stored: StoredGroup) -> StoredGroup:
     return stored
 
 
-def _end_before_old_data(log: "Log", marks: Sequence[Mark], end_offset: int) -> int:
+def _end_before_old_data(log: Log, marks: Sequence[Mark], end_offset: int) -> int:
     """Return the offset of the first batch whose term is older than the mark before it, or `end_offset` if
     there is none.
 

@@ -67,7 +67,7 @@ class _Lagging:
 class StallDetector:
     """The detector of a shard's stalled followers, with at most one entry per follower. Loop thread only."""
 
-    def __init__(self, manager: "ShardState", recovery: "Recovery") -> None:
+    def __init__(self, manager: ShardState, recovery: Recovery) -> None:
         self._manager = manager
         self._recovery = recovery
         self._lagging: dict[tuple[GroupState, NodeId], _Lagging] = {}
@@ -79,13 +79,13 @@ class StallDetector:
         self.dropped_requests = 0
         """Append requests that followers on this shard have dropped since the start."""
 
-    def note(self, group: "GroupState", follower: NodeId, cause: str) -> None:
+    def note(self, group: GroupState, follower: NodeId, cause: str) -> None:
         """Record why the leader could not send data. It is reported if the follower turns out to be stalled."""
         lagging = self._lagging.get((group, follower))
         if lagging is not None:
             lagging.cause = cause
 
-    def dropped(self, group: "GroupState", leader: NodeId, cause: str) -> None:
+    def dropped(self, group: GroupState, leader: NodeId, cause: str) -> None:
         """Count an append request that a follower here dropped, and report it."""
         self.dropped_requests += 1
         APPENDS_DROPPED.report(
@@ -94,7 +94,7 @@ class StallDetector:
             f"({self.dropped_requests} dropped since the start)",
         )
 
-    def tick(self, now: int, active: Iterable["GroupState"]) -> None:
+    def tick(self, now: int, active: Iterable[GroupState]) -> None:
         """Check the followers of all active groups if a check is due."""
         if now < self._next_check_tick:
             return
@@ -119,7 +119,7 @@ class StallDetector:
                 f"{group.log.partition} on broker {node} is {behind} offsets behind",
             )
 
-    def _check(self, group: "GroupState", progress: Progress, lagging: _Lagging | None, now: int) -> None:
+    def _check(self, group: GroupState, progress: Progress, lagging: _Lagging | None, now: int) -> None:
         if lagging is None or lagging.durable != progress.durable:
             lagging = _Lagging(progress.durable, now)
         self._lagging[group, progress.node] = lagging

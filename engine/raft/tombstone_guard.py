@@ -34,7 +34,7 @@ class PurgeGuard:
 
     def __init__(
         self,
-        groups: Mapping[int, "CompactedGroup"],
+        groups: Mapping[int, CompactedGroup],
         replacements: Replacements,
         network: Network,
         loop: asyncio.AbstractEventLoop,
@@ -56,7 +56,7 @@ class PurgeGuard:
 
     # --- before compaction removes tombstones
 
-    async def all_have_log_below(self, group: "CompactedGroup", offset: int) -> bool:
+    async def all_have_log_below(self, group: CompactedGroup, offset: int) -> bool:
         """Return whether every other member has the log below `offset`, and if so, record it as the purged offset."""
         position, term = group.core.log.position_at(offset)
         contains_request = ContainsRequest(group.group_id, position.offset, position.marks, term)
@@ -93,7 +93,7 @@ class PurgeGuard:
 
     # --- before a follower appends compacted data
 
-    def accepts_compacted(self, group: "CompactedGroup", leader: NodeId, run: Run, marks: int) -> bool:
+    def accepts_compacted(self, group: CompactedGroup, leader: NodeId, run: Run, marks: int) -> bool:
         """Return whether a follower may append `run`, which follows `marks` marks and lacks some of its records.
 
         If not, the leader sends it again, once its purged offset is known or this log has been replaced.
@@ -116,7 +116,7 @@ class PurgeGuard:
             return False
         return True
 
-    async def _fetch_purged_offset(self, group: "CompactedGroup", leader: NodeId) -> None:
+    async def _fetch_purged_offset(self, group: CompactedGroup, leader: NodeId) -> None:
         term = group.term
         try:
             request = PurgedOffsetRequest(group.group_id, term)

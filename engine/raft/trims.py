@@ -14,9 +14,7 @@ TIMEOUT_S = 30.0
 POLL_S_MIN, POLL_S_MAX = 0.0005, 0.05
 
 
-async def replicate_trim(
-    group: "TrimmedGroup", offset: int, paused: AbstractAsyncContextManager[None]
-) -> None:
+async def replicate_trim(group: TrimmedGroup, offset: int, paused: AbstractAsyncContextManager[None]) -> None:
     """Commit the deletion of the records below `offset`. Raises `RaftRefusal`, or `TimeoutError`.
 
     The group refuses appends until the mark is durable here (ADR 7); `paused` is entered for that time.

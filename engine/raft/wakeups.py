@@ -31,7 +31,7 @@ UNRESPONSIVE_ELECTIONS = 40
 class Wakeups:
     """The woken and the waiting groups of one shard. The controller's group never waits. Loop thread only."""
 
-    def __init__(self, manager: "ShardState") -> None:
+    def __init__(self, manager: ShardState) -> None:
         self._manager = manager
         self.deferred: dict[WakingGroup, dict[NodeId, int]] = {}
         """The nodes about which each group has yet to be notified, with their restart counts when it last was."""
@@ -47,7 +47,7 @@ class Wakeups:
         """The other waiting groups that need a leader and can elect one."""
         self._others: OrderedDict[WakingGroup, None] = OrderedDict()
 
-    def node_changed(self, node: NodeId, groups: Iterable["WakingGroup"]) -> None:
+    def node_changed(self, node: NodeId, groups: Iterable[WakingGroup]) -> None:
         """Notify the groups that `node` went down or came up: active groups now, quiet ones when they get a slot."""
         restarts = self._manager.nodes.restarts(node)
         for group in sorted(groups, key=lambda group: group.core.last_contact_tick or 0, reverse=True):
@@ -65,7 +65,7 @@ class Wakeups:
             self.notify(group)
         self._wake_waiting()
 
-    def notify(self, group: "WakingGroup") -> None:
+    def notify(self, group: WakingGroup) -> None:
         """Deliver the group's deferred notifications. An outage that ended without a restart is left out."""
         nodes = self._manager.nodes
         for node, restarts in self.deferred.pop(group, {}).items():
@@ -75,7 +75,7 @@ class Wakeups:
             if nodes.alive(node):
                 group.peer_up(node)
 
-    def election_timed_out(self, group: "WakingGroup") -> None:
+    def election_timed_out(self, group: WakingGroup) -> None:
         """Let the group campaign now if it has a slot, and otherwise when it gets one."""
         self._note_contact(group)
         if group in self._slots or group.group_id == CONTROLLER_GROUP:
@@ -85,7 +85,7 @@ class Wakeups:
         can_elect = is_quorum(voters, set(filter(self._manager.nodes.alive, voters)))
         (self._election_queue(group) if can_elect else self._others)[group] = None
 
-    def heartbeat_due(self, group: "WakingGroup") -> None:
+    def heartbeat_due(self, group: WakingGroup) -> None:
         """Limit the idle leaders that send heartbeats in vain.
 
         Further ones treat the silent follower as down, so that they become quiet, and try again when they get a slot.
@@ -111,17 +111,17 @@ class Wakeups:
                 del self._unresponsive[group]
         self._wake_waiting()
 
-    def forget(self, group: "WakingGroup") -> None:
+    def forget(self, group: WakingGroup) -> None:
         """Drop a closed group."""
         queues = (self._in_use, self._urgent, self._others)
         for groups in (self.deferred, self._slots, self._unresponsive, self._contacts, *queues):
             groups.pop(group, None)
 
-    def _note_contact(self, group: "WakingGroup") -> None:
+    def _note_contact(self, group: WakingGroup) -> None:
         if group.core.last_contact_tick is not None:
             self._contacts[group] = group.core.last_contact_tick
 
-    def _election_queue(self, group: "WakingGroup") -> "OrderedDict[WakingGroup, None]":
+    def _election_queue(self, group: WakingGroup) -> OrderedDict[WakingGroup, None]:
         contact, manager = self._contacts.get(group), self._manager
         since = manager.clock.now - IN_USE_ELECTIONS * manager.config.raft.election_ticks
         return self._in_use if contact is not None and contact > since else self._urgent
@@ -143,10 +143,10 @@ class Wakeups:
                 if deadline <= manager.clock.now and group.core.leading is None:
                     group.tick()
 
-    def _take_slot(self, group: "WakingGroup") -> None:
+    def _take_slot(self, group: WakingGroup) -> None:
         self._slots[group] = self._manager.clock.now
 
-    def _silent_followers(self, group: "WakingGroup") -> list[NodeId]:
+    def _silent_followers(self, group: WakingGroup) -> list[NodeId]:
         """Return the followers for which an otherwise idle leader has waited for an election timeout."""
         leading, manager = group.core.leading, self._manager
         before = manager.clock.now - manager.config.raft.election_ticks

@@ -43,24 +43,24 @@ ACCEPTED = (
 class Service(NamedTuple):
     """The dependencies of the application."""
 
-    registry: "Registry"
-    auth: "RegistryAuthRules"
-    audit: "RequestAudit"
-    metrics: "HttpMetrics"
+    registry: Registry
+    auth: RegistryAuthRules
+    audit: RequestAudit
+    metrics: HttpMetrics
     cluster_id: Callable[[], str]
-    acls: "AclStore"
-    freshness: "Freshness"
-    forward: "Forward"
+    acls: AclStore
+    freshness: Freshness
+    forward: Forward
     has_topic: Callable[[], bool]
     """Returns whether this broker knows the topic `_schemas`."""
 
 
-def registry_app(service: Service) -> "Callable[[], ASGIApp]":
+def registry_app(service: Service) -> Callable[[], ASGIApp]:
     """Return the factory for `HttpServer.serve_lazily`, which imports the HTTP library and builds the application."""
     return partial(_build, service)
 
 
-def _build(service: Service) -> "ASGIApp":
+def _build(service: Service) -> ASGIApp:
     from starlette.applications import Starlette
 
     from engine.http.audited import AuditMiddleware
@@ -101,7 +101,7 @@ def response_type(accept: str) -> str | None:
     return None
 
 
-def _as_starlette_endpoint(endpoint: "Endpoint") -> "Callable[[Request], Awaitable[Response]]":
+def _as_starlette_endpoint(endpoint: Endpoint) -> Callable[[Request], Awaitable[Response]]:
     from starlette.responses import Response
 
     from engine.http.large_bodies import LargeBodies
@@ -109,7 +109,7 @@ def _as_starlette_endpoint(endpoint: "Endpoint") -> "Callable[[Request], Awaitab
 
     lock, bodies = asyncio.Lock(), LargeBodies()
 
-    async def serve(request: "Request") -> Response:
+    async def serve(request: Request) -> Response:
         kind = response_type(request.headers.get("accept", ""))
         if kind is None:
             return _error(406, "HTTP 406 Not Acceptable")
@@ -139,7 +139,7 @@ def _as_starlette_endpoint(endpoint: "Endpoint") -> "Callable[[Request], Awaitab
     return serve
 
 
-def _report_rejection(request: "Request", error: RegistryError) -> None:
+def _report_rejection(request: Request, error: RegistryError) -> None:
     """Report the errors whose cause follows from their code and the request."""
     from engine.registry import conditions
     from engine.registry.bodies import subject_of
@@ -165,7 +165,7 @@ def _encode_json(value: object) -> bytes:
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False).encode("utf-8", "replace")
 
 
-def _error(code: int, message: str) -> "Response":
+def _error(code: int, message: str) -> Response:
     from starlette.responses import Response
 
     status = RegistryError(code, message).status
@@ -179,23 +179,23 @@ def _error(code: int, message: str) -> "Response":
     )
 
 
-async def _not_found(_request: "Request", _error_: Exception) -> "Response":
+async def _not_found(_request: Request, _error_: Exception) -> Response:
     return _error(404, "HTTP 404 Not Found")
 
 
-async def _not_allowed(_request: "Request", _error_: Exception) -> "Response":
+async def _not_allowed(_request: Request, _error_: Exception) -> Response:
     return _error(405, "HTTP 405 Method Not Allowed")
 
 
 class _Authentication:
     """Authentication middleware."""
 
-    def __init__(self, app: "ASGIApp", auth: "RegistryAuthRules", freshness: "Freshness") -> None:
+    def __init__(self, app: ASGIApp, auth: RegistryAuthRules, freshness: Freshness) -> None:
         self._app = app
         self._auth = auth
         self._freshness = freshness
 
-    async def __call__(self, scope: "Scope", receive: "Receive", send: "Send") -> None:
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         from engine.http.audited import USER
         from engine.registry.access import CALLER, CONFIRM_CALLER, caller, confirm_caller
         from engine.registry.checker import CURRENT_CLIENT
@@ -217,16 +217,16 @@ class _Authentication:
 class _RequestMiddleware:
     """The outermost middleware: applies the timeout, records metrics and maps exceptions to responses."""
 
-    def __init__(self, app: "ASGIApp", metrics: "HttpMetrics") -> None:
+    def __init__(self, app: ASGIApp, metrics: HttpMetrics) -> None:
         self._app = app
         self._metrics = metrics
 
-    async def __call__(self, scope: "Scope", receive: "Receive", send: "Send") -> None:
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http":
             return
         metrics, started, status = self._metrics, time.monotonic(), 500
 
-        async def capture_status(message: "Message") -> None:
+        async def capture_status(message: Message) -> None:
             nonlocal status
             if message["type"] == "http.response.start":
                 status = message["status"]
@@ -239,7 +239,7 @@ class _RequestMiddleware:
             metrics.requests -= 1
             metrics.record_request(status, time.monotonic() - started)
 
-    async def _handle(self, scope: "Scope", receive: "Receive", send: "Send") -> None:
+    async def _handle(self, scope: Scope, receive: Receive, send: Send) -> None:
         from engine.http.large_bodies import lifting_deadline
 
         try:
@@ -258,7 +258,7 @@ class _RequestMiddleware:
             await _error(50001, "Internal error")(scope, receive, send)
 
 
-def _decode_path_segments(scope: "Scope") -> "Scope":
+def _decode_path_segments(scope: Scope) -> Scope:
     """Decode the path by segment, because subjects may contain slashes, and extract a ``/contexts/NAME`` prefix."""
     from engine.http.paths import decoded_segments, with_segments
     from engine.registry.bodies import CONTEXT

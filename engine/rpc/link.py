@@ -40,17 +40,15 @@ class LinkOwner(Protocol):
         """Whether a call on this link is in flight."""
         ...
 
-    def link_made(self, link: "Link") -> None:
+    def link_made(self, link: Link) -> None:
         """Handle the established connection."""
         ...
 
-    def link_frame(
-        self, link: "Link", kind: Kind, method: int, correlation: int, payload: memoryview
-    ) -> None:
+    def link_frame(self, link: Link, kind: Kind, method: int, correlation: int, payload: memoryview) -> None:
         """Handle a frame other than a ping or pong. Raises `ProtocolError` if it is unexpected."""
         ...
 
-    def link_lost(self, link: "Link", reason: str) -> None:
+    def link_lost(self, link: Link, reason: str) -> None:
         """Handle the closed connection. Called exactly once, and only after `link_made`."""
         ...
 
@@ -81,7 +79,7 @@ class Link(asyncio.BufferedProtocol):
         "received_at",
     )
 
-    def __init__(self, shared: "RpcShared", owner: LinkOwner) -> None:
+    def __init__(self, shared: RpcShared, owner: LinkOwner) -> None:
         self._shared = shared
         """State common to all links on this event loop: configuration, receive buffer and memory budget."""
         self._owner = owner
@@ -136,7 +134,7 @@ class Link(asyncio.BufferedProtocol):
         return self._transport is not None and self._transport.get_extra_info("sslcontext") is not None
 
     @property
-    def certificate(self) -> "Mapping[str, Any] | None":
+    def certificate(self) -> Mapping[str, Any] | None:
         """The other end's certificate, as `ssl.SSLSocket.getpeercert` returns it; None if it has shown none."""
         return None if self._transport is None else self._transport.get_extra_info("peercert")
 

@@ -247,13 +247,13 @@ class Gossip(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """An `engine.controller.members.gossip.Report`. A field with an unexpected type gets its default."""
     at: tuple[str, Annotated[int, Meta(gt=0, le=65_535)]] | None = None
     """The sender's RPC address."""
-    relayed: "tuple[tuple[int, Gossip], ...]" = ()
+    relayed: tuple[tuple[int, Gossip], ...] = ()
     """The gossip of brokers in `GossipResponse.wanted`, each after its age in milliseconds."""
     up: tuple[int, ...] | None = None
     """From a hub: the running brokers whose gossip it forwards to the receiver."""
     up_relayed: tuple[int, ...] = ()
     """The same for brokers that are behind a broken link."""
-    forwarded: "tuple[Gossip, ...]" = ()
+    forwarded: tuple[Gossip, ...] = ()
     """The gossip of these brokers that the receiver has not confirmed."""
 
 

@@ -50,7 +50,7 @@ class _Call:
         self,
         method: int,
         payload: Payload,
-        future: "asyncio.Future[memoryview]",
+        future: asyncio.Future[memoryview],
         deadline: asyncio.TimerHandle,
     ) -> None:
         self.method = method

@@ -53,7 +53,7 @@ _ERRORS: dict[int, type[RpcError]] = {
 
 
 class _Route(NamedTuple):
-    search: "asyncio.Task[int | None]"
+    search: asyncio.Task[int | None]
     """Returns the relay broker, or None if there is none."""
     started_at: float
 
@@ -61,7 +61,7 @@ class _Route(NamedTuple):
 class Relay:
     """All three roles in a relayed call: origin, relay broker and target. Event loop thread only; must be closed."""
 
-    def __init__(self, network: "RelayingNetwork") -> None:
+    def __init__(self, network: RelayingNetwork) -> None:
         self.candidates: Callable[[int], Sequence[int]] = lambda _target: ()
         """Returns the few brokers to probe for a route to a node; none if calls to it are not to be relayed."""
         self._network: RelayingNetwork = network

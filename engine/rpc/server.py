@@ -119,7 +119,7 @@ class RpcServer:
             caller.close("only TLS connections are accepted now")
         return len(plaintext)
 
-    def accepted(self, caller: "Caller") -> None:
+    def accepted(self, caller: Caller) -> None:
         """Register a new connection, enforcing the limits on unauthenticated connections."""
         config = self._shared.config
         host = caller.host
@@ -178,7 +178,7 @@ class Caller:
 
     awaits_response = False
 
-    def __init__(self, server: "RpcServer", shared: RpcShared) -> None:
+    def __init__(self, server: RpcServer, shared: RpcShared) -> None:
         self._server = server
         self._shared = shared
         self._handshake: ListenerHandshake | None = None

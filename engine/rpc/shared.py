@@ -28,7 +28,7 @@ class FrameBudget:
         self._used = 0
         self._waiting: dict[Link, None] = {}
 
-    def take(self, link: "Link", size: int) -> bool:
+    def take(self, link: Link, size: int) -> bool:
         """Reserve `size` bytes for a frame. On False, `Link.retry_admission` is called when the link should
         retry.
 
@@ -48,7 +48,7 @@ class FrameBudget:
             for link in waiting:
                 asyncio.get_running_loop().call_soon(link.retry_admission)
 
-    def forget(self, link: "Link") -> None:
+    def forget(self, link: Link) -> None:
         self._waiting.pop(link, None)
 
 
@@ -116,7 +116,7 @@ class RpcShared:
             self._check_timer.cancel()
             self._check_timer = None
 
-    def flush_soon(self, link: "Link") -> None:
+    def flush_soon(self, link: Link) -> None:
         """Flush `link` at the end of this event loop iteration."""
         if not self._dirty:
             self.loop.call_soon(self._flush_all)

@@ -38,7 +38,7 @@ class MethodStub:
     def __set_name__(self, owner: type, name: str) -> None:
         self.name = name
 
-    def _check_version(self, network: "Network", node_id: int) -> None:
+    def _check_version(self, network: Network, node_id: int) -> None:
         if self.since > VERSION_MIN and network.is_up(node_id) and network.version_of(node_id) < self.since:
             raise PeerTooOld(f"node {node_id} runs a release that does not know {self.name}")
 
@@ -50,7 +50,7 @@ class OneWay(MethodStub, Generic[Request]):
         super().__init__(number, since)
         self.message = message
 
-    def send(self, network: "Network", node_id: int, message: Request) -> bool:
+    def send(self, network: Network, node_id: int, message: Request) -> bool:
         """Send the message. Return False if it was dropped locally."""
         try:
             self._check_version(network, node_id)
@@ -58,7 +58,7 @@ class OneWay(MethodStub, Generic[Request]):
             return False
         return network.send(node_id, self.number, self.message.encode(message))
 
-    def serve(self, network: "Network", handler: Callable[[int, Request], None]) -> None:
+    def serve(self, network: Network, handler: Callable[[int, Request], None]) -> None:
         """Register `handler`, which receives the sender's node id and the message."""
 
         def receive(sender: int, payload: memoryview) -> None:
@@ -93,7 +93,7 @@ class Call(MethodStub, Generic[Request, Response]):
         self.direct = direct or for_guests
         """Whether it is never relayed (`relay.py`): it belongs to Raft, tests the link, or carries a secret."""
 
-    async def call(self, network: "Network", node_id: int, request: Request, *, timeout_ms: int) -> Response:
+    async def call(self, network: Network, node_id: int, request: Request, *, timeout_ms: int) -> Response:
         """Call the node and return its response. Raises `RpcError`."""
         self._check_version(network, node_id)
         payload = self.request.encode(request)
@@ -102,7 +102,7 @@ class Call(MethodStub, Generic[Request, Response]):
 
     async def call_address(
         self,
-        network: "RpcNetwork",
+        network: RpcNetwork,
         host: str,
         port: int,
         request: Request,
@@ -124,14 +124,14 @@ class Call(MethodStub, Generic[Request, Response]):
             logger.warning("%s sent a malformed answer to %s: %s", peer, self.name, error)
             raise
 
-    def serve(self, network: "Network", handler: Callable[[int, Request], Awaitable[Response]]) -> None:
+    def serve(self, network: Network, handler: Callable[[int, Request], Awaitable[Response]]) -> None:
         """Register `handler`, which receives the sender's node id (-1 for a guest) and may raise
         `OperatingError`.
 
         A handler that decodes part of the request itself should raise `MalformedMessage` for invalid data.
         """
 
-        async def handle_request(sender: int, payload: memoryview) -> "Payload":
+        async def handle_request(sender: int, payload: memoryview) -> Payload:
             try:
                 response = await handler(sender, self.request.decode(payload))
             except MalformedMessage as error:
@@ -142,7 +142,7 @@ class Call(MethodStub, Generic[Request, Response]):
         network.on_request(self.number, handle_request, for_guests=self.for_guests)
 
 
-def by_number(table: type) -> dict[int, "MethodStub"]:
+def by_number(table: type) -> dict[int, MethodStub]:
     """Return the methods of a class by number. Raises ValueError for a duplicate number."""
     methods: dict[int, MethodStub] = {}
     for method in vars(table).values():

@@ -29,7 +29,7 @@ class RpcTls:
     """A broker's RPC TLS settings. The owner modifies them in place and then calls `RpcNetwork.renew`."""
 
     listener: ListenerTls = field(default_factory=ListenerTls)
-    client: "ssl.SSLContext | None" = None
+    client: ssl.SSLContext | None = None
     """The context for outbound connections."""
     named: bool = True
     """Whether certificates must contain the broker's identity. False for operator-provided `rpc_server_tls`

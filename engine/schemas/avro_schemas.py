@@ -131,7 +131,7 @@ class _Writer:
         *,
         normalize: bool = False,
         full: bool = False,
-        inlined: "_Writer | None" = None,
+        inlined: _Writer | None = None,
         lenient: bool = False,
     ) -> None:
         self.defined: dict[str, Mapping[str, object]] = {}

@@ -285,7 +285,7 @@ class _Comparison:
         elif old is not False:
             yield from self._schemas(new, old, where)
 
-    _CHECKS: Mapping[str, "Callable[[_Comparison, Shape, Shape, str], Incompatibilities]"] = {
+    _CHECKS: Mapping[str, Callable[[_Comparison, Shape, Shape, str], Incompatibilities]] = {
         OBJECT: _object,
         ARRAY: _array,
         STRING: _string,
@@ -302,7 +302,7 @@ def _bounds(
     path: str,
     upper: tuple[str, ...],
     lower: tuple[str, ...],
-    read: "Callable[[Shape], Mapping[str, object]]" = lambda shape: shape.schema,
+    read: Callable[[Shape], Mapping[str, object]] = lambda shape: shape.schema,
 ) -> Incompatibilities:
     after, before = read(new), read(old)
     for keyword in (*upper, *lower):

@@ -32,7 +32,7 @@ class Shape:
     kind: str
     """One of this module's kind constants, or a type without keywords: boolean, null."""
     schema: Mapping[str, object] = field(default_factory=dict)
-    parts: "tuple[Shape, ...]" = ()
+    parts: tuple[Shape, ...] = ()
     integer: bool = False
 
 

@@ -115,7 +115,7 @@ def key_matches_certificate(key: str, chain: str) -> bool:
     return bool(public.public_bytes(*form) == _load(chain)[0].public_key().public_bytes(*form))
 
 
-def _load(text: str) -> "Sequence[x509.Certificate]":
+def _load(text: str) -> Sequence[x509.Certificate]:
     from cryptography import x509
 
     try:
@@ -125,7 +125,7 @@ def _load(text: str) -> "Sequence[x509.Certificate]":
     return certificates
 
 
-def _info(cert: "x509.Certificate") -> CertificateInfo:
+def _info(cert: x509.Certificate) -> CertificateInfo:
     from cryptography import x509
     from cryptography.hazmat.primitives import hashes
 

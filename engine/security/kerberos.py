@@ -49,7 +49,7 @@ class KerberosLogin:
     mechanism = "GSSAPI"
     expires_at_s = None
 
-    def __init__(self, settings: KerberosSettings, names: "MappedNames") -> None:
+    def __init__(self, settings: KerberosSettings, names: MappedNames) -> None:
         self.user = ""
         self.done = False
         self._settings = settings
@@ -107,7 +107,7 @@ class KerberosLogin:
         self.done = True
 
 
-def _new_context(settings: KerberosSettings) -> "gssapi.SecurityContext":
+def _new_context(settings: KerberosSettings) -> gssapi.SecurityContext:
     """Create an acceptor context for one client. Raises `GSSError`, also for an unreadable keytab."""
     import gssapi
 

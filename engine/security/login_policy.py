@@ -31,7 +31,7 @@ class LoginPolicy:
         self._properties = properties
         self._has_closed_listener = any(method not in (None, "none") for method in kafka_methods)
 
-    def with_properties(self, properties: Properties) -> "LoginPolicy":
+    def with_properties(self, properties: Properties) -> LoginPolicy:
         """Return the policy that the same listeners would have with other properties."""
         return LoginPolicy(properties, ["sasl"] if self._has_closed_listener else [])
 

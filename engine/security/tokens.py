@@ -59,7 +59,7 @@ class Provider:
     """An identity provider's issuer name and signing keys."""
 
     issuer: str
-    keys: "Mapping[str | None, PyJWK]"
+    keys: Mapping[str | None, PyJWK]
     """The keys by key id."""
 
 
@@ -130,7 +130,7 @@ def _fetch_json(url: str) -> dict[str, Any]:
     return document
 
 
-def _bind_key(key: "PyJWK", algorithm: object) -> "PyJWK":
+def _bind_key(key: PyJWK, algorithm: object) -> PyJWK:
     """Return the key for a token's algorithm, which may be any of its key type's. PyJWT 3 accepts only such keys."""
     import jwt
 

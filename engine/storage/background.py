@@ -39,7 +39,7 @@ class Background:
         """Run `work`, which syncs nothing, on the metadata thread, after the jobs already queued."""
         return self._loop.run_in_executor(self._metadata, work)
 
-    def spawn(self, work: Callable[[], Awaitable[None]]) -> "asyncio.Task[None]":
+    def spawn(self, work: Callable[[], Awaitable[None]]) -> asyncio.Task[None]:
         """Start `work()` as a background task, logging disk errors."""
         task = asyncio.ensure_future(self._guard(work))
         self._tasks.add(task)

@@ -34,17 +34,17 @@ class LogBounds(NamedTuple):
         has_archive_expired = not remote_read and self.local_start_offset > self.archived_offset
         return self.local_start_offset if has_archive_expired else self.deleted_below
 
-    def with_disk_from(self, offset: int) -> "LogBounds":
+    def with_disk_from(self, offset: int) -> LogBounds:
         """Return the bounds once the local log starts at `offset`. Archived records remain."""
         return self._replace(local_start_offset=offset, trimmed_below=min(self.trimmed_below, offset))
 
-    def with_trim(self, offset: int) -> "LogBounds":
+    def with_trim(self, offset: int) -> LogBounds:
         """Return the bounds once the records below `offset` are deleted, archived or not."""
         return self._replace(
             local_start_offset=max(self.local_start_offset, offset),
             trimmed_below=max(self.trimmed_below, offset),
         )
 
-    def with_archive(self, start: int, end: int) -> "LogBounds":
+    def with_archive(self, start: int, end: int) -> LogBounds:
         """Return the bounds once the controller has recorded the archive [start, end)."""
         return self._replace(archive_start=start, archived_offset=end)

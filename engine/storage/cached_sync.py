@@ -121,7 +121,7 @@ class CachedSync:
             failed += [(log, error) for log in logs if log.has_cached_records]
         return failed
 
-    async def _finish(self, sync: "asyncio.Future[list[FailedSync]]") -> None:
+    async def _finish(self, sync: asyncio.Future[list[FailedSync]]) -> None:
         fail_logs(self._fail, await sync)  # they resume after a checkpoint, which repeats the sync
         self.syncs += 1
         self._running = self._context.closed

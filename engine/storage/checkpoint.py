@@ -136,7 +136,7 @@ class LogState:
         )
 
     @classmethod
-    def decode(cls, row: list[object]) -> "LogState":
+    def decode(cls, row: list[object]) -> LogState:
         """Build the state from a parsed JSON row. Raises `ValueError` or `TypeError`."""
         (
             log_id,

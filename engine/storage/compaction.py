@@ -85,7 +85,7 @@ class CompactionJob:
         return asdict(replace(self, producers=None)) | {"producers": self.producers}
 
     @classmethod
-    def from_json(cls, data: dict[str, object]) -> "CompactionJob":
+    def from_json(cls, data: dict[str, object]) -> CompactionJob:
         fields = dict(data)
         fields["segments"] = [SegmentInput(**segment) for segment in fields["segments"]]  # type: ignore[attr-defined]  # our own JSON
         fields["groups"] = [tuple(group) for group in fields["groups"]]  # type: ignore[attr-defined]  # our own JSON
@@ -123,7 +123,7 @@ class CompactionResult:
         return asdict(self)
 
     @classmethod
-    def from_json(cls, data: dict[str, object]) -> "CompactionResult":
+    def from_json(cls, data: dict[str, object]) -> CompactionResult:
         fields = dict(data)
         fields["groups"] = [GroupOutput(**group) for group in fields["groups"]]  # type: ignore[attr-defined]  # our own JSON
         return cls(**fields)  # type: ignore[arg-type]  # our own JSON
@@ -272,7 +272,7 @@ class _Round:
                 self._keys.add(_records(batch) or ())
             yield _cost(header)
 
-    def _write_group(self, rewriter: "_Rewriter", segments: list[SegmentInput], next_base: int) -> Work:
+    def _write_group(self, rewriter: _Rewriter, segments: list[SegmentInput], next_base: int) -> Work:
         disk, directory = self._disk, self._job.directory
         base = segments[0].base_offset
         path = f"{directory}/{layout.ranged(base, next_base, 'cleaned')}"

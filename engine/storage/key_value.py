@@ -67,12 +67,12 @@ def encode_changes(changes: Mapping[int, bytes | None], *, reset: bool = False) 
     return b"".join(out)
 
 
-def ends_log(payload: "Buffer") -> bool:
+def ends_log(payload: Buffer) -> bool:
     """Return whether the payload has no changes, as written when a log is deleted or replaced."""
     return len(payload) == _HEAD.size
 
 
-def decode_changes(payload: "Buffer") -> tuple[dict[int, bytes | None], bool]:
+def decode_changes(payload: Buffer) -> tuple[dict[int, bytes | None], bool]:
     """Decode a payload into its changes and its reset flag. Raises `CorruptFile`."""
     view = memoryview(payload)
     changes: dict[int, bytes | None] = {}
@@ -114,7 +114,7 @@ class KeyValueTable:
         if not keys:
             del self.logs[log_id]
 
-    def replay(self, log_id: int, payload: "Buffer") -> None:
+    def replay(self, log_id: int, payload: Buffer) -> None:
         """Apply a frame's payload. Raises `CorruptFile`."""
         changes, reset = decode_changes(payload)
         self.apply(log_id, changes, reset=reset)
@@ -123,7 +123,7 @@ class KeyValueTable:
         return base64.b64encode(encode_changes(self.logs.get(log_id, {}), reset=True)).decode("ascii")
 
     @classmethod
-    def from_rows(cls, rows: Iterable[tuple[int, str]]) -> "KeyValueTable":
+    def from_rows(cls, rows: Iterable[tuple[int, str]]) -> KeyValueTable:
         """Build a table from the checkpoint's rows. Raises `CorruptFile`."""
         table = cls()
         for log_id, text in rows:

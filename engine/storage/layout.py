@@ -114,7 +114,7 @@ def parse_log_directory(namespace: str, topic: str, name: str) -> tuple[TopicPar
     return TopicPartition(full, int(match[1])), int(match[2])
 
 
-def topic_directories(disk: "Disk", directory: str) -> Iterator[tuple[str, str]]:
+def topic_directories(disk: Disk, directory: str) -> Iterator[tuple[str, str]]:
     """Yield (namespace, topic) for each topic directory in a data directory."""
     for namespace, is_directory, _ in disk.list_directory(directory):
         if is_directory and namespace not in RESERVED:

@@ -73,7 +73,7 @@ class Tail:
             first -= 1
         return batches[first:]
 
-    def add(self, frame: "Frame") -> None:
+    def add(self, frame: Frame) -> None:
         """Add one of the log's frames, in write order."""
         if not frame.payload:  # the following records bypassed the write-ahead log
             self.end = max(self.end, frame.base_offset + 1)
@@ -102,7 +102,7 @@ class Tail:
 class LostLogs:
     """The lost logs of one storage. Loop thread only."""
 
-    def __init__(self, checkpointer: "Checkpointer", flusher: "Flusher", tails: dict[int, Tail]) -> None:
+    def __init__(self, checkpointer: Checkpointer, flusher: Flusher, tails: dict[int, Tail]) -> None:
         self._checkpointer = checkpointer
         self._flusher = flusher
         self.ends = checkpointer.lost_logs
@@ -144,7 +144,7 @@ class LostLogs:
         """Return whether the log may lack records that only a missing write-ahead log had."""
         return log_id in self._without_wal
 
-    def mark_incomplete(self, log: "Log") -> None:
+    def mark_incomplete(self, log: Log) -> None:
         """Mark the log as lost, because another broker found that it lacks records that were durable here."""
         self.ends.setdefault(log.log_id, log.end_offset)
         self._checkpointer.request_next()
@@ -161,7 +161,7 @@ class LostLogs:
         if self.ends.pop(log_id, None) is not None:
             self._checkpointer.request_next()
 
-    async def continue_unreplicated(self, log: "Log") -> None:
+    async def continue_unreplicated(self, log: Log) -> None:
         """Continue an unreplicated log after its lost records, so that no offset is reused. Raises
         `StorageError`.
 

@@ -55,7 +55,7 @@ class Readers:
         self._running: Counter[Hashable] = Counter()
         self._waiters: Counter[Hashable] = Counter()
 
-    def run(self, client: Hashable, work: Callable[[], T]) -> "asyncio.Future[T]":
+    def run(self, client: Hashable, work: Callable[[], T]) -> asyncio.Future[T]:
         """Run `work` on a thread in the client's turn. Cancelling the future drops work that has not started."""
         done: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         self._queues.setdefault(client, deque()).append((work, done))
@@ -125,9 +125,7 @@ class Readers:
                 partial(self._finished, client, done)
             )
 
-    def _finished(
-        self, client: Hashable, done: "asyncio.Future[Any]", outcome: "asyncio.Future[Any]"
-    ) -> None:
+    def _finished(self, client: Hashable, done: asyncio.Future[Any], outcome: asyncio.Future[Any]) -> None:
         self.running -= 1
         self._running -= Counter((client,))
         error = outcome.exception()

@@ -24,7 +24,7 @@ class SegmentRewrite:
     background.
     """
 
-    def __init__(self, storage: "Storage", log: Log, segment: Segment) -> None:
+    def __init__(self, storage: Storage, log: Log, segment: Segment) -> None:
         self.log = log
         self.segment = segment
         self._context = storage.context
@@ -35,7 +35,7 @@ class SegmentRewrite:
         self._file: OpenFile | None = None
 
     @classmethod
-    async def begin(cls, storage: "Storage", log: Log, segment: Segment) -> "SegmentRewrite | None":
+    async def begin(cls, storage: Storage, log: Log, segment: Segment) -> SegmentRewrite | None:
         """Start rewriting a segment, or return None if it can still be written to. Raises `OSError`.
 
         The recovery point must be past the segment, or a restart would replay write-ahead frames over the new

@@ -54,7 +54,7 @@ class SetAsideLog(NamedTuple):
 class SetAside:
     """The set-aside logs of one data directory. Loop thread only, except `load`."""
 
-    def __init__(self, context: StorageContext, move_log: "Callable[[Log, str], Awaitable[None]]") -> None:
+    def __init__(self, context: StorageContext, move_log: Callable[[Log, str], Awaitable[None]]) -> None:
         self._context = context
         self._move_log = move_log
         self.logs: list[SetAsideLog] = []
@@ -63,7 +63,7 @@ class SetAside:
         """Scan `set_aside/` for logs. Raises `OSError`."""
         self.logs = find_set_aside(self._context.disk, self._context.directory)
 
-    async def take(self, log: "Log", why: str) -> SetAsideLog:
+    async def take(self, log: Log, why: str) -> SetAsideLog:
         """Move the log to `set_aside/`, durable on return; the storage no longer has it. Raises `OSError`."""
         context = self._context
         log.transition(Event.REMOVE, StorageFailed(f"{log.partition} is set aside"))
@@ -106,7 +106,7 @@ class SetAside:
         )
         return taken
 
-    async def move_remaining_files(self, log: "Log", why: str) -> None:
+    async def move_remaining_files(self, log: Log, why: str) -> None:
         """Move whatever is in the directory of a log whose files were removed or replaced. Raises `OSError`."""
         disk, directory = self._context.disk, self._context.directory
         about = encode_reason(why, stamp_ms(self._context.clock))

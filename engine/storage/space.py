@@ -181,7 +181,7 @@ class Space(Backlog):
             )
         self._start_refresh()
 
-    def _start_refresh(self) -> "asyncio.Task[None]":
+    def _start_refresh(self) -> asyncio.Task[None]:
         if self._refreshing is None or self._refreshing.done():
             self._refreshing = self._context.background.spawn(self.refresh)
         return self._refreshing

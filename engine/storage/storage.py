@@ -242,7 +242,7 @@ class Storage:
         disk: Disk | None = None,
         topic_config: Callable[[TopicPartition], TopicConfig] | None = None,
         flusher: type[Flusher] = Flusher,
-    ) -> "Storage":
+    ) -> Storage:
         """Lock the directory and recover every log. `report` describes the recovery.
 
         `topic_config` supplies the recovered logs' configurations; otherwise they use defaults until

@@ -47,11 +47,11 @@ class StorageHealth:
 
     def __init__(
         self,
-        broker: "BrokerServices",
-        archiving: "UploadService",
-        reads: "ArchivedReads",
-        bucket: "Bucket",
-        tables: "Tables",
+        broker: BrokerServices,
+        archiving: UploadService,
+        reads: ArchivedReads,
+        bucket: Bucket,
+        tables: Tables,
     ) -> None:
         self._config = broker.cluster_config
         self._clock = broker.clock
@@ -206,7 +206,7 @@ class StorageHealth:
         return results
 
     async def _check_shared_directory(
-        self, store: "ObjectStore", reports: Mapping[int, StorageReport]
+        self, store: ObjectStore, reports: Mapping[int, StorageReport]
     ) -> list[Mapping[str, object]]:
         """Report the brokers whose test objects are not visible here."""
         invisible = {}
@@ -226,7 +226,7 @@ class StorageHealth:
             else []
         )
 
-    async def _check_conditional_writes(self, store: "ObjectStore") -> list[Mapping[str, object]]:
+    async def _check_conditional_writes(self, store: ObjectStore) -> list[Mapping[str, object]]:
         """Report a bucket that cannot hold the Iceberg catalog that is configured in it."""
         if not self._config.boolean("iceberg_enabled") or self._config.get("iceberg_catalog_type") == "rest":
             return []
@@ -238,7 +238,7 @@ class StorageHealth:
             return [{**_problem(NO_CONDITIONAL_WRITES, {}, str(error)), "partitions": names[:LISTED_MAX]}]
         return []
 
-    async def _check_manifests(self, store: "ObjectStore") -> list[Mapping[str, object]]:
+    async def _check_manifests(self, store: ObjectStore) -> list[Mapping[str, object]]:
         """Report partitions whose manifest is not in the bucket."""
         recorded = self._recorded_manifests()
         folders = {key.partition("/kafka/")[0] + "/kafka/" for key in recorded}

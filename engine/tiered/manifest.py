@@ -159,7 +159,7 @@ class PartitionManifest:
     @classmethod
     def empty(
         cls, partition: RemotePartition, offset: int, *, single_replica_end: int = 0
-    ) -> "PartitionManifest":
+    ) -> PartitionManifest:
         """Return a manifest whose first segment will begin at `offset`."""
         return cls(
             partition=partition, start_offset=offset, end_offset=offset, single_replica_end=single_replica_end
@@ -179,7 +179,7 @@ class PartitionManifest:
             return None
         return find(self.segments, offset) or find(self.spillovers, offset)
 
-    def add(self, segment: Segment, epochs: Iterable[tuple[int, int]]) -> "PartitionManifest":
+    def add(self, segment: Segment, epochs: Iterable[tuple[int, int]]) -> PartitionManifest:
         """Append a segment that begins at `end_offset`; `epochs` are the log's leader epochs.
 
         The first segment may begin earlier, with the batch that contains the start offset.
@@ -198,7 +198,7 @@ class PartitionManifest:
             epochs=(*self.epochs, *((epoch, base_offset) for epoch, _ in before), *started),
         )
 
-    def merge(self, merged: Segment) -> "PartitionManifest":
+    def merge(self, merged: Segment) -> PartitionManifest:
         """Replace the segments that `merged` covers, and mark their objects for deletion. Raises `ValueError`."""
         first = bisect_right(self.segments, merged.base_offset, key=lambda segment: segment.base_offset) - 1
         last = bisect_right(self.segments, merged.next_offset, key=lambda segment: segment.next_offset)
@@ -213,7 +213,7 @@ class PartitionManifest:
             replaced=(*self.replaced, *obsolete),
         )
 
-    def start_at(self, offset: int, spilled: Iterable[Segment] = ()) -> "PartitionManifest":
+    def start_at(self, offset: int, spilled: Iterable[Segment] = ()) -> PartitionManifest:
         """Drop the segments entirely below `offset`. A spillover is kept while any of its segments is.
 
         If `offset` is beyond `end_offset` (records were deleted before their upload), the manifest becomes
@@ -243,7 +243,7 @@ class PartitionManifest:
             replaced=(*self.replaced, *obsolete),
         )
 
-    def end_at(self, offset: int) -> "PartitionManifest":
+    def end_at(self, offset: int) -> PartitionManifest:
         """Drop the segments that extend beyond `offset`, where the log diverges.
 
         Their objects stay in the bucket. Raises `ValueError` if spilled segments would have to be dropped.
@@ -256,7 +256,7 @@ class PartitionManifest:
         epochs = tuple(pair for pair in self.epochs if pair[1] < end)
         return replace(self, end_offset=end, segments=segments, epochs=epochs)
 
-    def spill(self, count: int) -> tuple["PartitionManifest", SpilloverName, bytes]:
+    def spill(self, count: int) -> tuple[PartitionManifest, SpilloverName, bytes]:
         """Move the `count` oldest segments to a spillover; return the manifest, and the spillover's name and bytes to upload first."""
         spilled, kept = self.segments[:count], self.segments[count:]
         data = _encode({"version": _version(spilled), "segments": _segments_json(spilled)})
@@ -294,7 +294,7 @@ class PartitionManifest:
         return ManifestName(number, term, _checksum(data)), data
 
     @classmethod
-    def decode(cls, data: bytes, name: ManifestName) -> "PartitionManifest":
+    def decode(cls, data: bytes, name: ManifestName) -> PartitionManifest:
         """Parse a manifest. Raises `ManifestError`."""
         body = _decode(data, name.checksum, str(name))
         try:
@@ -371,7 +371,7 @@ class TopicManifest:
         )
 
     @classmethod
-    def decode(cls, data: bytes, name: str) -> "TopicManifest":
+    def decode(cls, data: bytes, name: str) -> TopicManifest:
         """Parse a topic manifest. Raises `ManifestError`; `name` is for its message."""
         body = _decode(data, None, name)
         try:

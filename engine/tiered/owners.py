@@ -78,7 +78,7 @@ class Owners:
         """
         return next((number for number, holder in self.takeovers if holder.topic_id == owner.topic_id), None)
 
-    def after(self, owner: Owner, *, is_takeover: bool) -> "Owners":
+    def after(self, owner: Owner, *, is_takeover: bool) -> Owners:
         """Return the history with one more change: a takeover by `owner`, or the return of its ownership."""
         number = self.changes + 1
         others = tuple(takeover for takeover in self.takeovers if takeover[1].topic_id != owner.topic_id)

@@ -35,12 +35,12 @@ class ObjectStorage:
 
     def __init__(
         self,
-        broker: "BrokerServices",
-        coordinator: "GroupCoordinator",
-        services: "Services",
-        client: "Client",
-        trims: "Trims",
-        tables: "Tables",
+        broker: BrokerServices,
+        coordinator: GroupCoordinator,
+        services: Services,
+        client: Client,
+        trims: Trims,
+        tables: Tables,
     ) -> None:
         self._broker = broker
         self._trims = trims
@@ -141,11 +141,11 @@ class ObjectStorage:
             cache_bytes=cache.stored_bytes,
         )
 
-    def last_uploads(self, log_id: int) -> "LastUploads | None":
+    def last_uploads(self, log_id: int) -> LastUploads | None:
         """Return the age of a log's last uploads, or None if this broker does not upload it."""
         return None if self._subsystems is None else self._subsystems[0].archiver.last_uploads(log_id)
 
-    async def problems(self) -> "Sequence[Mapping[str, object]]":
+    async def problems(self) -> Sequence[Mapping[str, object]]:
         """Return the current problems between the brokers and the bucket."""
         if self._health is not None and self._broker.cluster_config.boolean(ENABLED):
             return await self._health.problems()
@@ -153,20 +153,20 @@ class ObjectStorage:
         problem = {"kind": "off", "nodes": [], "partitions": unreadable, "waiting_bytes": 0, "reason": ""}
         return [problem] if unreadable else ()
 
-    def _only_in_bucket(self) -> "Iterator[str]":
+    def _only_in_bucket(self) -> Iterator[str]:
         """Yield the local partitions whose oldest records are unreadable while tiered storage is disabled."""
         for partition in self._broker.partitions:
             if partition.log.start_offset < partition.log.local_start_offset:
                 topic, index = partition.topic_partition
                 yield f"{topic}/{index}"
 
-    async def lost_archives(self) -> "Sequence[LostArchive]":
+    async def lost_archives(self) -> Sequence[LostArchive]:
         """Return the partitions whose manifest is missing. Raises `ChangeRefused`."""
         if self._lost_archives is None:
             raise ChangeRefused(400, NO_STORAGE)
         return await self._lost_archives.list_lost()
 
-    async def reset_archives(self, names: "Collection[str]") -> None:
+    async def reset_archives(self, names: Collection[str]) -> None:
         """Reset the archives of these TOPIC/PARTITION names. Raises `ChangeRefused`."""
         if self._lost_archives is None:
             raise ChangeRefused(400, NO_STORAGE)

@@ -39,7 +39,7 @@ class JoinRequest(NamedTuple):
 class BrokerJoins:
     """The Admin API's join operations. Loop thread only."""
 
-    def __init__(self, controller: "Controller", tls: "BrokerTls", secret: Callable[[], bytes]) -> None:
+    def __init__(self, controller: Controller, tls: BrokerTls, secret: Callable[[], bytes]) -> None:
         """`secret` returns the cluster secret, which is empty until one exists."""
         self._controller = controller
         self._tls = tls

@@ -26,7 +26,7 @@ MESSAGE_BYTES_MAX = 4096
 class Child:
     """A handle for a worker process that the fork server started."""
 
-    def __init__(self, fork_client: "ForkClient", number: int, process_id: int, *, can_rise: bool) -> None:
+    def __init__(self, fork_client: ForkClient, number: int, process_id: int, *, can_rise: bool) -> None:
         self.process_id = process_id
         self.can_rise = can_rise
         """Whether the process is permitted to restore its priority after lowering it."""

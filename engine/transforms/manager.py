@@ -71,7 +71,7 @@ class _OutputConstraints(NamedTuple):
 class _Deployed:
     """A transform running on this broker, with its runner and processors."""
 
-    def __init__(self, transform: Transform, runner: SharedRunner, constraints: "_OutputConstraints") -> None:
+    def __init__(self, transform: Transform, runner: SharedRunner, constraints: _OutputConstraints) -> None:
         self.transform = transform
         self.constraints = constraints
         """The constraints of the output topics when the transform started."""

@@ -99,7 +99,7 @@ class Runner:
         limits: Limits,
         fork_client: ForkClient | None = None,
         registry: RegistryCall = no_registry,
-    ) -> "Runner":
+    ) -> Runner:
         """Start a worker and load the code, using a private fork server if none is given.
 
         Raises `TransformError`, with the line number, if the code does not load.

@@ -14,7 +14,7 @@ class ErrorCode(IntEnum):
     meaning: str
     """A one-line description of the error."""
 
-    def __new__(cls, value: int, retriable: bool, meaning: str) -> "ErrorCode":  # noqa: FBT001 — an enum row
+    def __new__(cls, value: int, retriable: bool, meaning: str) -> ErrorCode:  # noqa: FBT001 — an enum row
         member = int.__new__(cls, value)
         member._value_ = value
         member.retriable = retriable
@@ -22,7 +22,7 @@ class ErrorCode(IntEnum):
         return member
 
     @classmethod
-    def of(cls, number: int) -> "ErrorCode":
+    def of(cls, number: int) -> ErrorCode:
         """Return the code with this number. Raises `ValueError` if there is none."""
         return cls(number)  # type: ignore[call-arg]  # mypy checks the lookup against `__new__`
 

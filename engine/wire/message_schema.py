@@ -31,7 +31,7 @@ class Field:
     tag: int | None
     default: object
     """The value of an absent field: a tuple for arrays, and None for structures."""
-    fields: "tuple[Field, ...]" = ()
+    fields: tuple[Field, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -21,7 +21,7 @@ SEND_S = 30.0
 """The send timeout, after which a browser that does not read its stream is disconnected."""
 
 T = TypeVar("T")
-Events = Generator[Mapping[str, object] | None, None, None]
+Events = Generator[Mapping[str, object] | None]
 """The events of a streaming operation. It yields at least every second (None without an event), so that it
 can be canceled.
 """

@@ -101,7 +101,7 @@ class CompactedLoad:
         self._last_error: KafkaException | None = None
         self.summary = "the compacted topic was not read"
 
-    def __enter__(self) -> "CompactedLoad":
+    def __enter__(self) -> CompactedLoad:
         create_topic(self._cluster, TOPIC, PARTITIONS, TOPIC_CONFIG)
         create_topic(self._cluster, RECEIPTS, 1, {"retention.ms": "-1", **ANY_TIMESTAMP})
         self._thread.start()

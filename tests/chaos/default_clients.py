@@ -41,7 +41,7 @@ class DefaultClients:
             *(threading.Thread(target=self._consume, daemon=True) for _ in range(members)),
         ]
 
-    def __enter__(self) -> "DefaultClients":
+    def __enter__(self) -> DefaultClients:
         for thread in self._threads:
             thread.start()
         return self
@@ -164,7 +164,7 @@ class FreshClients:
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
 
-    def __enter__(self) -> "FreshClients":
+    def __enter__(self) -> FreshClients:
         self._thread.start()
         return self
 

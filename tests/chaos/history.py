@@ -53,7 +53,7 @@ class Load:
         self._abandoned = False
         self._threads = [threading.Thread(target=each, daemon=True) for each in (self._produce, self._commit)]
 
-    def __enter__(self) -> "Load":
+    def __enter__(self) -> Load:
         for thread in self._threads:
             thread.start()
         return self

@@ -30,7 +30,7 @@ class LivenessProbe:
         except BaseException as error:
             self.failure = error
 
-    def __enter__(self) -> "LivenessProbe":
+    def __enter__(self) -> LivenessProbe:
         self._thread.start()
         return self
 

@@ -94,7 +94,7 @@ class Workload:
 
         return threading.Thread(target=run, daemon=True, name=f"{target.__name__}{arguments}")
 
-    def __enter__(self) -> "Workload":
+    def __enter__(self) -> Workload:
         for thread in (*self._producers, *self._readers):
             thread.start()
         return self

@@ -71,7 +71,7 @@ class Program:
             env=self.environment,
         )
 
-    def __enter__(self) -> "Program":
+    def __enter__(self) -> Program:
         return self
 
     def __exit__(self, *_: object) -> None:

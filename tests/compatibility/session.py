@@ -27,7 +27,7 @@ RECORDING_WAIT_SECONDS = 20
 """A shorter timeout for recording, because an older release never reaches some states."""
 
 
-def observe(program: Program, released_facts: Set[Fact] = frozenset()) -> "Session":
+def observe(program: Program, released_facts: Set[Fact] = frozenset()) -> Session:
     session = Session(program, released_facts)
     (program.home / "machine").mkdir()
     ec2_ena(program.home / "machine")

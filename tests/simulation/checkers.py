@@ -84,7 +84,7 @@ class Committed:
                 position > frontier, f"node {node} is refilled to {position}, but lost its log at {frontier}"
             )
 
-    def commits(self, node: NodeId, chain: "Chain", commit: Position, since: Position) -> None:
+    def commits(self, node: NodeId, chain: Chain, commit: Position, since: Position) -> None:
         """Record and check that `node` advanced its commit position from `since` to `commit`."""
         require(commit in chain.prefixes, f"node {node} commits {commit}, which is no place in its log")
         if commit <= self.frontier:
@@ -98,7 +98,7 @@ class Committed:
             )
         self.frontier = commit
 
-    def agrees(self, node: NodeId, chain: "Chain") -> None:
+    def agrees(self, node: NodeId, chain: Chain) -> None:
         """Check that the log of `node` contains every committed entry."""
         if self.frontier >= chain.start:
             require(

@@ -62,7 +62,7 @@ class Image:
     batches: list[Batch] = field(default_factory=list)
     integrity: Integrity = Integrity.COMPLETE
 
-    def copy(self) -> "Image":
+    def copy(self) -> Image:
         return replace(self, marks=list(self.marks), batches=list(self.batches))
 
     def has_stored(self, batch: Batch) -> bool:

@@ -51,7 +51,7 @@ class Proposal(NamedTuple):
 
 
 class Host:
-    def __init__(self, world: "World", node: NodeId, disk: Disk) -> None:
+    def __init__(self, world: World, node: NodeId, disk: Disk) -> None:
         self.world = world
         self.node = node
         self.disk = disk
@@ -180,7 +180,7 @@ class Host:
             self.start()
 
     @staticmethod
-    def _handle_refill_request(leader: "Host", requester: "Host") -> Callable[[], None] | None:
+    def _handle_refill_request(leader: Host, requester: Host) -> Callable[[], None] | None:
         """Handle a refill request on the leader; return the callback to run on the requester, or None if refused."""
         try:
             position = leader.core.refill(requester.node, requester.incarnation)
@@ -192,7 +192,7 @@ class Host:
 
     @staticmethod
     def _handle_has_entry(
-        term: int, missing: MissingEntries, follower: "Host", leader: "Host"
+        term: int, missing: MissingEntries, follower: Host, leader: Host
     ) -> Callable[[], None] | None:
         if follower.core.has_entries(term, missing.position, missing.term):
             return lambda: leader.core.confirm_entries(missing.node)

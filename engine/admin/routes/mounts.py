@@ -45,7 +45,7 @@ class InboundTopics(Struct):
     topics: Annotated[list[InboundTopic], Meta(min_length=1)]
 
 
-def _mounting(storage: ObjectStorage) -> "MountService":
+def _mounting(storage: ObjectStorage) -> MountService:
     if storage.mounting is None:
         raise ApiError(400, NO_STORAGE)
     return storage.mounting

@@ -54,7 +54,7 @@ class ClientView(NamedTuple):
 class KafkaClients:
     """Tracks connected clients and, because some connect only briefly, those of the last hour."""
 
-    def __init__(self, server: "Server", services: "Services") -> None:
+    def __init__(self, server: Server, services: Services) -> None:
         self._server = server
         self._table = server.turns.traffic
         self._closed: dict[ClientView, tuple[float, list[Statistics]]] = BoundedDict(DISCONNECTED_MAX)

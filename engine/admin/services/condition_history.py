@@ -49,7 +49,7 @@ class ConditionHistory:
     """Samples conditions and outages, and follows the controller log. Event loop thread only."""
 
     def __init__(
-        self, disk: Disk, directory: Path, clock: Clock, controller: "Controller", config: ClusterConfig
+        self, disk: Disk, directory: Path, clock: Clock, controller: Controller, config: ClusterConfig
     ) -> None:
         self._disk = disk
         self._path = str(directory / FORMAT.name)

@@ -48,8 +48,8 @@ class ClusterConditions:
 
     def __init__(
         self,
-        controller: "Controller",
-        network: "RpcNetwork",
+        controller: Controller,
+        network: RpcNetwork,
         authorizer: Authorizer,
         ended: Callable[[], list[ConditionPeriod]] = list,
     ) -> None:

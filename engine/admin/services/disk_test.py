@@ -46,7 +46,7 @@ class DiskTest(Struct, frozen=True, tag="disk"):
     skip_read: bool = False
 
 
-def summary(micros: "array[int]", seconds: float, request_size: int) -> dict[str, int]:
+def summary(micros: array[int], seconds: float, request_size: int) -> dict[str, int]:
     """Return latency percentiles in microseconds and rates, under the Admin API's field names."""
     times = sorted(micros)
     count = len(times)
@@ -67,7 +67,7 @@ def summary(micros: "array[int]", seconds: float, request_size: int) -> dict[str
 
 
 def run(
-    operation: Callable[[mmap.mmap, int], object], test: DiskTest, blocks: int, results: "array[int]"
+    operation: Callable[[mmap.mmap, int], object], test: DiskTest, blocks: int, results: array[int]
 ) -> float:
     """Repeat `operation` on successive blocks in all threads for the test's duration; return the elapsed seconds."""
     numbers = itertools.count()
@@ -141,7 +141,7 @@ def measure(directory: str, test: DiskTest) -> list[dict[str, object]]:
 
 
 def _result(
-    action: str, times: "array[int]", seconds: float, began: float, test: DiskTest, *, is_direct: bool
+    action: str, times: array[int], seconds: float, began: float, test: DiskTest, *, is_direct: bool
 ) -> dict[str, object]:
     measured = summary(times, seconds, test.request_size)
     median_ms = measured["p50"] // 1000

@@ -54,7 +54,7 @@ class Faults(NamedTuple):
 class FaultInjector:
     """Isolates this broker from other brokers or from clients, or slows its disk."""
 
-    def __init__(self, network: "RpcNetwork", server: "Server", disk: "Disk", *, allowed: bool) -> None:
+    def __init__(self, network: RpcNetwork, server: Server, disk: Disk, *, allowed: bool) -> None:
         """`server` is the Kafka API's server."""
         self._network = network
         self._server = server

@@ -42,11 +42,11 @@ class GroupLag:
 
     def __init__(
         self,
-        controller: "Controller",
-        partitions: "PartitionManager",
-        requests: "PeerRequests",
-        cluster_config: "ClusterConfig",
-        coordinator: "GroupCoordinator",
+        controller: Controller,
+        partitions: PartitionManager,
+        requests: PeerRequests,
+        cluster_config: ClusterConfig,
+        coordinator: GroupCoordinator,
     ) -> None:
         self._controller = controller
         self._partitions = partitions
@@ -120,7 +120,7 @@ class GroupLag:
             )
 
     def _lags(
-        self, view: "GroupView", offsets: Mapping[PartitionKey, int]
+        self, view: GroupView, offsets: Mapping[PartitionKey, int]
     ) -> tuple[dict[PartitionKey, int], bool]:
         """Return the known lags, and whether they cover every enabled partition."""
         lags = {}
@@ -138,7 +138,7 @@ class GroupLag:
                 lags[key] = max(0, lags[key] - done)
         return lags, is_complete
 
-    def _monitored_partitions(self, view: "GroupView") -> Iterator[tuple[str, Sequence["PartitionMetadata"]]]:
+    def _monitored_partitions(self, view: GroupView) -> Iterator[tuple[str, Sequence[PartitionMetadata]]]:
         """Yield by topic the partitions with a commit, and all partitions of the topics that the group's members consume.
 
         For a group without members, all partitions of each topic with a commit count.
@@ -159,7 +159,7 @@ class GroupLag:
                 yield name, [every[index] for index in committed[name] if 0 <= index < len(every)]
 
     def _offset_range(
-        self, key: PartitionKey, partition: "PartitionMetadata", committed: int
+        self, key: PartitionKey, partition: PartitionMetadata, committed: int
     ) -> OffsetRange | None:
         replica = self._partitions.get(*key)
         if replica is not None:

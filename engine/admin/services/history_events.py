@@ -66,7 +66,7 @@ class Outages:
     Both must be so in two samples in a row, which leaves out elections, new topics and this broker's own start.
     """
 
-    def __init__(self, controller: "Controller") -> None:
+    def __init__(self, controller: Controller) -> None:
         self._controller = controller
         self._down: set[int] = set()
         self._leaderless: dict[int, str] = {}
@@ -138,7 +138,7 @@ class Outages:
 def change_of(
     record: Record,
     offset: int,
-    controller: "Controller",
+    controller: Controller,
     config: ClusterConfig,
     was_deleted: Callable[[str], bool],
 ) -> ConditionPeriod | None:
@@ -169,7 +169,7 @@ def change_of(
 
 
 def _topic_changes(
-    topic: TopicMetadata, configs: Mapping[str, str], controller: "Controller", config: ClusterConfig
+    topic: TopicMetadata, configs: Mapping[str, str], controller: Controller, config: ClusterConfig
 ) -> list[ConfigChange]:
     old, new = (
         {entry.name: entry.value for entry in TopicEntries(controller, config.values).of(each)}

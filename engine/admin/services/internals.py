@@ -80,12 +80,12 @@ class Internals:
 
     def __init__(
         self,
-        controller: "Controller",
-        log: "ControllerLog",
-        partitions: "PartitionManager",
-        groups: "GroupManager",
-        gossip: "Gossip",
-        last_uploads: "Callable[[int], LastUploads | None]",
+        controller: Controller,
+        log: ControllerLog,
+        partitions: PartitionManager,
+        groups: GroupManager,
+        gossip: Gossip,
+        last_uploads: Callable[[int], LastUploads | None],
     ) -> None:
         """`log` is the controller log; `last_uploads` returns the upload times for a log id."""
         self._controller = controller

@@ -37,7 +37,7 @@ BYTES_MAX = 4_096
 class AdminReset:
     """Polls for the reset file. Loop thread only."""
 
-    def __init__(self, controller: "Controller", policy: LoginPolicy, directory: Path) -> None:
+    def __init__(self, controller: Controller, policy: LoginPolicy, directory: Path) -> None:
         """`directory` is the broker's data directory."""
         self._controller = controller
         self._policy = policy

@@ -36,7 +36,7 @@ class Sampler:
     """Provides the samples that `MetricsSources` reads at each scrape."""
 
     def __init__(
-        self, kafka: "Services", storage: "Storage", groups: "GroupManager", faults: "FaultInjector"
+        self, kafka: Services, storage: Storage, groups: GroupManager, faults: FaultInjector
     ) -> None:
         self._kafka = kafka
         self._controller = kafka.controller
@@ -48,7 +48,7 @@ class Sampler:
             self._count_election(partition)
         kafka.partitions.on_leadership.append(self._count_election)
 
-    def _count_election(self, partition: "Partition") -> None:
+    def _count_election(self, partition: Partition) -> None:
         if not partition.leads or partition.group is None:
             return
         won, topics = self._elections_won, self._controller.topics
@@ -81,12 +81,12 @@ class Sampler:
                 hanging=self._hanging(partition, longest_ms),
             )
 
-    def _reporter(self, partition: "PartitionMetadata") -> int:
+    def _reporter(self, partition: PartitionMetadata) -> int:
         """Return the broker that counts a partition's missing replicas, which stay missing without a leader."""
         leader = leader_of(self._controller, partition)
         return leader if leader >= 0 else next(filter(self._controller.is_running, partition.replicas), -1)
 
-    def _hanging(self, partition: "Partition", longest_ms: int) -> int:
+    def _hanging(self, partition: Partition, longest_ms: int) -> int:
         """Count the transactions open longer than `longest_ms`, including those with consumer offsets."""
         count = partition.hanging_transactions(longest_ms)
         topic, index = partition.topic_partition

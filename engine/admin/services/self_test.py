@@ -68,7 +68,7 @@ class SelfTest:
     """Coordinates a self-test and runs this broker's part."""
 
     def __init__(
-        self, network: "RpcNetwork", controller: "Controller", data_directory: Path, config: "ClusterConfig"
+        self, network: RpcNetwork, controller: Controller, data_directory: Path, config: ClusterConfig
     ) -> None:
         self._config = config
         self._network = network
@@ -254,7 +254,7 @@ class SelfTest:
         }
 
 
-def testers_by_node(brokers: Iterable["Broker"]) -> dict[int, int]:
+def testers_by_node(brokers: Iterable[Broker]) -> dict[int, int]:
     """Map each chosen broker to the first chosen broker of its host."""
     first: dict[object, int] = {}
     return {broker.node_id: first.setdefault(broker.host_key, broker.node_id) for broker in brokers}

@@ -22,7 +22,7 @@ logger = logging.getLogger(__name__)
 class SlowDisks:
     """Asks every live broker to probe its own disk."""
 
-    def __init__(self, storage: "Storage", controller: "Controller", network: "RpcNetwork") -> None:
+    def __init__(self, storage: Storage, controller: Controller, network: RpcNetwork) -> None:
         self._probe = DiskProbe(storage.disk, storage.directory)
         self._controller = controller
         self._network = network

@@ -87,11 +87,11 @@ class TransformService:
 
     def __init__(
         self,
-        manager: "TransformManager",
-        controller: "Controller",
-        network: "RpcNetwork",
-        partitions: "PartitionManager",
-        clock: "Clock",
+        manager: TransformManager,
+        controller: Controller,
+        network: RpcNetwork,
+        partitions: PartitionManager,
+        clock: Clock,
     ) -> None:
         self._controller = controller
         self._network = network
@@ -241,7 +241,7 @@ class TransformService:
             output_topics=transform.output_topics or (f"{topics[0]}._{RESULT_NAME_2021}_",),
         )
 
-    async def _start(self, transform: Transform, source: bytes) -> "Running":
+    async def _start(self, transform: Transform, source: bytes) -> Running:
         """Load the code in a process and stop it; return what the process reported."""
         try:
             runner = await self._manager.start_code(transform, source)

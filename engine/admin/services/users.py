@@ -106,7 +106,7 @@ def with_first_superuser(
     return {**properties, SUPERUSERS: [user.name]}
 
 
-async def create_bootstrap_user(controller: "Controller", user: NewUser | None) -> None:
+async def create_bootstrap_user(controller: Controller, user: NewUser | None) -> None:
     """Create the bootstrap user of a new cluster, if there is one. Raises `ControllerError`."""
     if user is None or controller.users.by_name:
         return
@@ -120,7 +120,7 @@ class UserService:
     """Authenticates and changes users. Changes raise `ChangeRefused` or `ControllerError`."""
 
     def __init__(
-        self, controller: "Controller", passwords: "PasswordCache", tokens: "TokenChecks", policy: LoginPolicy
+        self, controller: Controller, passwords: PasswordCache, tokens: TokenChecks, policy: LoginPolicy
     ) -> None:
         self._policy = policy
         self._controller = controller
@@ -142,7 +142,7 @@ class UserService:
         """Return the user of an OpenID Connect token. Raises `LoginFailed`, `LoginPostponed`."""
         return (await self.check_token(token)).user
 
-    async def check_token(self, token: str) -> "TokenUser":
+    async def check_token(self, token: str) -> TokenUser:
         """Return a token's user and expiry. Raises `LoginFailed`, `LoginPostponed`."""
         if len(token) > TOKEN_BYTES_MAX:
             raise LoginFailed(f"the token has more than {TOKEN_BYTES_MAX} bytes")

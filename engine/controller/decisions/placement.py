@@ -42,7 +42,7 @@ class Placement:
         *,
         unfit: Collection[int] = (),
         only: Collection[int] | None = None,
-    ) -> "Placement":
+    ) -> Placement:
         """Create a placement from the state before the command.
 
         `unfit` and then `offline` brokers are used last. Draining brokers, and those not in `only`, are never used.
@@ -68,7 +68,7 @@ class Placement:
         """Replica counts by node id."""
         return self.allocator.held
 
-    def within(self, configs: Mapping[str, str]) -> "Placement":
+    def within(self, configs: Mapping[str, str]) -> Placement:
         """Return a view restricted to the topic's racks. It shares the replica counts; call `place` on the original."""
         racks = allowed_racks(configs)
         if not racks:

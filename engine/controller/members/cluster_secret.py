@@ -64,7 +64,7 @@ class ClusterSecret:
 
     def __init__(
         self,
-        network: "RpcNetwork",
+        network: RpcNetwork,
         disk: Disk,
         directory: Path,
         host_uuid: UUID,

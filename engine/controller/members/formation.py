@@ -90,7 +90,7 @@ class _Seed:
     """The cluster versions that the seed's release supports."""
     share: str | None = None
     """The seed's share of the cluster secret; empty once the cluster exists, and None from an older release."""
-    metadata: "MetadataStatus | None" = None
+    metadata: MetadataStatus | None = None
     """The status of the seed's metadata; None from an older release."""
 
 
@@ -99,7 +99,7 @@ class Formation:
 
     def __init__(
         self,
-        network: "RpcNetwork",
+        network: RpcNetwork,
         disk: Disk,
         directory: Path,
         *,

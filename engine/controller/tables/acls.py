@@ -21,7 +21,7 @@ class AclAdded:
         return asdict(self.acl)
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "AclAdded":
+    def from_json(cls, body: dict[str, object]) -> AclAdded:
         return cls(acl=convert(body, Acl))
 
 
@@ -35,7 +35,7 @@ class AclRemoved:
         return asdict(self.acl)
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "AclRemoved":
+    def from_json(cls, body: dict[str, object]) -> AclRemoved:
         return cls(acl=convert(body, Acl))
 
 

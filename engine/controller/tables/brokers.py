@@ -117,7 +117,7 @@ class BrokerRegistered:
         }
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "BrokerRegistered":
+    def from_json(cls, body: dict[str, object]) -> BrokerRegistered:
         rack, rpc, shard = body["rack"], body.get("rpc"), body.get("shard")
         earliest, latest = integers(body.get("versions", [BASELINE, BASELINE]))
         age, process = items(body.get("age", [0, ""]))

@@ -20,7 +20,7 @@ class ClusterFounded:
         return {"uuid": str(self.cluster_uuid)}
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "ClusterFounded":
+    def from_json(cls, body: dict[str, object]) -> ClusterFounded:
         return cls(cluster_uuid=UUID(string(body["uuid"])))
 
 

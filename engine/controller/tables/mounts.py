@@ -46,7 +46,7 @@ class MountedTopic:
         return {"name": self.name, "id": self.topic_id.hex, "origin": self.origin.to_json()}
 
     @classmethod
-    def from_json(cls, body: object) -> "MountedTopic":
+    def from_json(cls, body: object) -> MountedTopic:
         if not isinstance(body, dict):
             raise TypeError("a topic is an object")
         return cls(
@@ -78,7 +78,7 @@ class MountChanged:
         }
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "MountChanged":
+    def from_json(cls, body: dict[str, object]) -> MountChanged:
         return cls(
             mount_id=integer(body["id"]),
             leaves=boolean(body["leaves"]),

@@ -39,7 +39,7 @@ class PurgeBegun:
         return body
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "PurgeBegun":
+    def from_json(cls, body: dict[str, object]) -> PurgeBegun:
         return cls(
             topic_id=UUID(hex=string(body["id"])),
             name=string(body["name"]),

@@ -35,7 +35,7 @@ class CustomRecord(Protocol):
     def to_json(self) -> dict[str, Json]: ...
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "CustomRecord":
+    def from_json(cls, body: dict[str, object]) -> CustomRecord:
         """Decode a body. Raises KeyError, TypeError or ValueError if it is invalid."""
         ...
 

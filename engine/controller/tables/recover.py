@@ -53,7 +53,7 @@ def recover(
     node_id: int,
     cluster_uuid: UUID | None,
     properties: Mapping[str, Json],
-    new_uuids: "Mapping[str, UUID]",
+    new_uuids: Mapping[str, UUID],
     now_ms: int,
 ) -> Recovery:
     """Rebuild the cluster state.

@@ -49,7 +49,7 @@ class RestoreItem:
         """The item's unique key within a plan."""
         return self.kind, self.name
 
-    def ended(self, state: str, detail: str | None = None) -> "RestoreItem":
+    def ended(self, state: str, detail: str | None = None) -> RestoreItem:
         """Return a copy with this result. Without `detail`, the planned detail is kept."""
         return replace(self, state=state, detail=self.detail if detail is None else detail, spec="")
 
@@ -57,7 +57,7 @@ class RestoreItem:
         return [self.kind, self.name, self.state, self.detail, self.as_of_ms, self.topic_id.hex, self.spec]
 
     @classmethod
-    def from_json(cls, body: object) -> "RestoreItem":
+    def from_json(cls, body: object) -> RestoreItem:
         kind, name, state, detail, as_of_ms, topic_id, spec = items(body)
         return cls(
             kind=string(kind),
@@ -81,7 +81,7 @@ class RestoreItemsSet:
         return {"id": self.restore_id.hex, "items": [item.to_json() for item in self.items]}
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "RestoreItemsSet":
+    def from_json(cls, body: dict[str, object]) -> RestoreItemsSet:
         return cls(
             restore_id=UUID(hex=string(body["id"])),
             items=tuple(map(RestoreItem.from_json, items(body["items"]))),

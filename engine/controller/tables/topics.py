@@ -71,7 +71,7 @@ class ArchiveOrigin:
     topic_id: UUID
 
     @classmethod
-    def of(cls, remote: RemoteTopic) -> "ArchiveOrigin":
+    def of(cls, remote: RemoteTopic) -> ArchiveOrigin:
         return cls(cluster=remote.label, name=remote.name, topic_id=remote.revision)
 
     @property
@@ -83,7 +83,7 @@ class ArchiveOrigin:
         return [self.cluster.hex, self.name, self.topic_id.hex]
 
     @classmethod
-    def from_json(cls, body: object) -> "ArchiveOrigin":
+    def from_json(cls, body: object) -> ArchiveOrigin:
         cluster, name, topic_id = map(string, items(body))
         return cls(cluster=UUID(hex=cluster), name=name, topic_id=UUID(hex=topic_id))
 
@@ -172,7 +172,7 @@ class PartitionMetadata:
         return body
 
     @classmethod
-    def from_json(cls, body: object) -> "PartitionMetadata":
+    def from_json(cls, body: object) -> PartitionMetadata:
         if not isinstance(body, dict):
             raise TypeError("a partition is an object")
         unverified = None
@@ -262,7 +262,7 @@ class TopicCreated:
         return body
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "TopicCreated":
+    def from_json(cls, body: dict[str, object]) -> TopicCreated:
         return cls(
             name=string(body["name"]),
             topic_id=UUID(hex=string(body["id"])),
@@ -290,7 +290,7 @@ class PartitionsAdded:
         return {"id": self.topic_id.hex, "partitions": [item.to_json() for item in self.partitions]}
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "PartitionsAdded":
+    def from_json(cls, body: dict[str, object]) -> PartitionsAdded:
         return cls(
             topic_id=UUID(hex=string(body["id"])),
             partitions=tuple(PartitionMetadata.from_json(item) for item in items(body["partitions"])),
@@ -362,7 +362,7 @@ class PartitionsArchived:
         }
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "PartitionsArchived":
+    def from_json(cls, body: dict[str, object]) -> PartitionsArchived:
         partitions = (
             (index, Archive(manifest=manifest, start_offset=start, end_offset=end))
             for index, manifest, start, end in convert(body["partitions"], list[tuple[int, str, int, int]])

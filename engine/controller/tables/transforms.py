@@ -32,7 +32,7 @@ class CodePlace:
         return {"id": str(self.code_id), "offset": self.offset, "size": self.size, "sha256": self.sha256}
 
     @classmethod
-    def from_json(cls, body: object) -> "CodePlace":
+    def from_json(cls, body: object) -> CodePlace:
         if not isinstance(body, dict):
             raise TypeError(f"{body!r} is not an object")
         return cls(
@@ -114,7 +114,7 @@ class Transform:
         return body
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "Transform":
+    def from_json(cls, body: dict[str, object]) -> Transform:
         return cls(
             name=string(body["name"]),
             transform_id=UUID(string(body["id"])),
@@ -144,7 +144,7 @@ class TransformSet:
         return self.transform.to_json()
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "TransformSet":
+    def from_json(cls, body: dict[str, object]) -> TransformSet:
         return cls(transform=Transform.from_json(body))
 
 

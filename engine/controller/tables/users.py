@@ -28,7 +28,7 @@ class CredentialSet:
         return {"user": self.user, **to_builtins(self.credential), **account}
 
     @classmethod
-    def from_json(cls, body: dict[str, object]) -> "CredentialSet":
+    def from_json(cls, body: dict[str, object]) -> CredentialSet:
         credential = convert(body, ScramCredential)
         if credential.mechanism not in HASHES:
             raise ValueError(f"unknown mechanism {credential.mechanism!r}")
@@ -100,7 +100,7 @@ class Users:
                 return False
         return True
 
-    def keep_accounts(self, previous: "Users") -> None:
+    def keep_accounts(self, previous: Users) -> None:
         """Take over the unchanged accounts of the table that a snapshot replaced, so that their sessions continue."""
         for user, account in previous.accounts.items():
             if self.accounts.get(user) == account:

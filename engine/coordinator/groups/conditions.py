@@ -176,7 +176,7 @@ class GroupMonitor:
             # A client's own reason follows the semicolon, and may name topics.
             REBALANCING.report(group_id, f"the last rebalance: {reason.partition(';')[0]}")
 
-    def joined(self, group_id: str, member: "Member", members: int) -> None:
+    def joined(self, group_id: str, member: Member, members: int) -> None:
         """Count a new member of a classic group that now has `members`. Joins alone are a scale-up."""
         self.active(group_id)
         now_s = self._clock.monotonic()
@@ -190,7 +190,7 @@ class GroupMonitor:
             cause = f"members joined and left at least 4 times in {RECENT_S:g} s, most recently {describe(member)}"
             REBALANCING.report(group_id, cause)
 
-    def left(self, group_id: str, member: "Member", reason: str) -> None:
+    def left(self, group_id: str, member: Member, reason: str) -> None:
         """Count a LeaveGroup. Clients also send one when the application stops polling."""
         now_s = self._clock.monotonic()
         self._changes.add((group_id, "leave"), now_s)

@@ -104,7 +104,7 @@ class StepCallbacks(Struct, frozen=True):
 class RoundCallback(Protocol):
     """The signature of `Rounds.written`."""
 
-    def __call__(self, finished_round: "Round", error: ErrorCode, *, has_timed_out: bool) -> None: ...
+    def __call__(self, finished_round: Round, error: ErrorCode, *, has_timed_out: bool) -> None: ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -117,7 +117,7 @@ class Round:
     """The members whose timers must be updated."""
     written: RoundCallback
     """Called with the outcome of the write."""
-    overdue: "Callable[[Round], None]"
+    overdue: Callable[[Round], None]
     """Called when the write times out."""
 
 

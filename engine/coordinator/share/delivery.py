@@ -108,7 +108,7 @@ class _Run:
         self.delivery_size = last - first + 1
         """The size of the last delivery that included these records."""
 
-    def split(self, at: int) -> "_Run":
+    def split(self, at: int) -> _Run:
         """Split the run at offset `at`, and return the upper part."""
         rest = _Run(at, self.last, self.state, self.count)
         rest.member, rest.deadline, rest.target, rest.write = (

@@ -134,7 +134,7 @@ class _DelayedShareFetch(DelayedFetch):
 
     __slots__ = ("_has_more", "done")
 
-    def __init__(self, has_more: Callable[[Partition], bool], done: "asyncio.Future[None]") -> None:
+    def __init__(self, has_more: Callable[[Partition], bool], done: asyncio.Future[None]) -> None:
         super().__init__()
         self._has_more = has_more
         self.done = done
@@ -272,7 +272,7 @@ class ShareLeader:
 
     def _acknowledge_all(
         self, session: ShareSession, request: ShareRequest
-    ) -> "dict[TopicIdPartition, asyncio.Future[ErrorCode]]":
+    ) -> dict[TopicIdPartition, asyncio.Future[ErrorCode]]:
         """Apply the request's acknowledgements. Return one future per partition, which resolves once they are
         stored.
         """
@@ -296,7 +296,7 @@ class ShareLeader:
         batches: Sequence[AcknowledgementBatch],
         *,
         may_renew: bool,
-    ) -> "asyncio.Future[ErrorCode]":
+    ) -> asyncio.Future[ErrorCode]:
         done: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
         share_partition = self._find(request, partition_id)
         if isinstance(share_partition, ErrorCode):
@@ -424,7 +424,7 @@ class ShareLeader:
 
     async def _read_at(
         self, partition: Partition, offset: int, bytes_max: int, isolation: int
-    ) -> "_ReadResult":
+    ) -> _ReadResult:
         """Read batches from `offset`, from tiered storage or the local log. Disk reads run in a thread."""
         local_start = archived_upto(partition)
         if offset < local_start:
@@ -734,12 +734,12 @@ class ShareLeader:
 
 
 async def _await_acknowledgements(
-    acknowledgements: "Mapping[TopicIdPartition, asyncio.Future[ErrorCode]]",
+    acknowledgements: Mapping[TopicIdPartition, asyncio.Future[ErrorCode]],
 ) -> dict[TopicIdPartition, ErrorCode]:
     return {partition_id: await done for partition_id, done in acknowledgements.items()}
 
 
-def _settle_all(waiting: Iterable["asyncio.Future[ErrorCode]"], code: ErrorCode) -> None:
+def _settle_all(waiting: Iterable[asyncio.Future[ErrorCode]], code: ErrorCode) -> None:
     for done in waiting:
         settle(done, code)
 

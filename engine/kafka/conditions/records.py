@@ -166,7 +166,7 @@ _BY_CAUSE = {
 
 
 def batch_rejected(
-    call: "Call", partition: "Partition", error: "RecordError", transactional_id: str | None
+    call: Call, partition: Partition, error: RecordError, transactional_id: str | None
 ) -> None:
     """Report a batch that a partition rejected, unless the error is a normal part of the protocol."""
     if error.code is ErrorCode.INVALID_PRODUCER_EPOCH and transactional_id:
@@ -191,7 +191,7 @@ def batch_rejected(
     kind.report(topic, f"partition {index}, {_client(call)}: {message}", fix=fix)
 
 
-def produce_denied(call: "Call", topic: str, transactional_id: str | None) -> None:
+def produce_denied(call: Call, topic: str, transactional_id: str | None) -> None:
     """Report why a Produce request may not write to a topic."""
     permissions = call.connection.permissions
     if transactional_id is not None and not permissions.require(
@@ -205,7 +205,7 @@ def produce_denied(call: "Call", topic: str, transactional_id: str | None) -> No
 
 
 def partition_missing(
-    call: "Call", topic: str, index: int, code: int, *, is_meant_for_leader: bool = True
+    call: Call, topic: str, index: int, code: int, *, is_meant_for_leader: bool = True
 ) -> None:
     """Report a Produce or Fetch request for a partition that this broker does not serve.
 
@@ -217,7 +217,7 @@ def partition_missing(
         wrong_broker.not_leader(call.connection, call.client_id, topic, index)
 
 
-def offset_out_of_range(call: "Call", partition: "Partition", offset: int) -> None:
+def offset_out_of_range(call: Call, partition: Partition, offset: int) -> None:
     """Report a fetch outside the log. A follower's range may lag, so only the leader reports."""
     if offset < 0 or not partition.leads:
         return
@@ -239,7 +239,7 @@ def offset_out_of_range(call: "Call", partition: "Partition", offset: int) -> No
         BEYOND_LOG_END.report(topic, f"{request}; the log ends at {end}{skipped}")
 
 
-def _report_deleted(partition: "Partition", cause: str, skipped: str) -> None:
+def _report_deleted(partition: Partition, cause: str, skipped: str) -> None:
     """Report a fetch below the log's start, with the retention limit that applies if it is known."""
     topic, config = partition.topic_partition[0], partition.config
     size_max = config.retention_bytes
@@ -263,5 +263,5 @@ def _report_deleted(partition: "Partition", cause: str, skipped: str) -> None:
     BELOW_LOG_START.report(topic, cause + skipped, fix=fix)
 
 
-def _client(call: "Call") -> str:
+def _client(call: Call) -> str:
     return describe_client(call.session, call.client_id)

@@ -20,7 +20,7 @@ rejection = partial(
 """Declares a `Kind` that expires and is logged at the INFO level."""
 
 
-def describe_client(session: "Session", client_id: str | None = None) -> str:
+def describe_client(session: Session, client_id: str | None = None) -> str:
     """Return the client id, address and user of a client. The default id is the session's."""
     client_id = client_id or session.client_id
     name = f"client {client_id[:NAME_CHARS_MAX]!r}" if client_id else "a client"

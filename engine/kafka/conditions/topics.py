@@ -52,7 +52,7 @@ _requests = Repeats(4, 30.0, gap_s=0.2)
 _creations = Repeats(3, RECENT_S, gap_s=0.2)  # the topics of one request count once
 
 
-def topic_unknown(services: "Services", name: str, client: str) -> None:
+def topic_unknown(services: Services, name: str, client: str) -> None:
     """Count a request for a missing topic. Occasional ones are existence checks and are not reported."""
     if (
         name in OWN_TOPICS
@@ -66,7 +66,7 @@ def topic_unknown(services: "Services", name: str, client: str) -> None:
         UNKNOWN_TOPIC.report(name, f"{client} gets UNKNOWN_TOPIC_OR_PARTITION; {reason}")
 
 
-def partition_unknown(services: "Services", name: str, index: int, client: str) -> None:
+def partition_unknown(services: Services, name: str, index: int, client: str) -> None:
     """Report a request for a missing partition. Missing topics are counted in Metadata requests."""
     topic = services.controller.topics.get(name)
     if topic is not None and not 0 <= index < len(topic.partitions):
@@ -79,7 +79,7 @@ def topic_exists(name: str) -> None:
     CREATION_REJECTED.clear(name)
 
 
-def creation_rejected(services: "Services", name: str, code: ErrorCode, cause: str) -> None:
+def creation_rejected(services: Services, name: str, code: ErrorCode, cause: str) -> None:
     """Count a failed creation, and report it if creations keep failing with that error."""
     if code in _LASTING_ERRORS and _creations.add(code, services.clock.monotonic()):
         CREATION_REJECTED.report(name, cause)

@@ -53,7 +53,7 @@ class Streak:
         return self.seconds >= SECONDS_MIN and now_s - self.first_s >= LASTING_S
 
 
-def not_leader(connection: "KafkaConnection", client_id: str | None, topic: str, index: int) -> None:
+def not_leader(connection: KafkaConnection, client_id: str | None, topic: str, index: int) -> None:
     """Count a NOT_LEADER_OR_FOLLOWER response. One partition of a connection suffices to show the fault."""
     services, streak = connection.services, connection.wrong_broker
     now_s = services.clock.monotonic()
@@ -75,7 +75,7 @@ def not_leader(connection: "KafkaConnection", client_id: str | None, topic: str,
         )
 
 
-def other_broker_expected(connection: "KafkaConnection", client_id: str | None, node_id: int) -> None:
+def other_broker_expected(connection: KafkaConnection, client_id: str | None, node_id: int) -> None:
     """Count a connection that names another broker of this cluster (KIP-1242), which the client then closes."""
     services, session = connection.services, connection.session
     streaks, target, now_s = services.misdirected, (session.host, node_id), services.clock.monotonic()
@@ -93,6 +93,6 @@ def other_broker_expected(connection: "KafkaConnection", client_id: str | None, 
         del streaks[next(iter(streaks))]
 
 
-def _broker(connection: "KafkaConnection", node_id: int) -> str:
+def _broker(connection: KafkaConnection, node_id: int) -> str:
     endpoints = leader_hints.endpoints(connection.services, connection.session.listener, [node_id])
     return f"broker {node_id}" + "".join(f" at {host}:{port}" for _, host, port, _ in endpoints)

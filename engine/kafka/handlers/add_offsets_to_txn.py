@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 FENCED_FROM = 2
 
 
-async def handle(request: "AddOffsetsToTxnRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: AddOffsetsToTxnRequest, context: RequestContext) -> Mapping[str, object]:
     """Add the group's offsets partition to the transaction, and respond once that is stored. The group need
     not exist.
     """

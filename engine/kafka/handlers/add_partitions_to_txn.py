@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 FENCED_FROM = 2
 
 
-async def handle(request: "AddPartitionsToTxnRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: AddPartitionsToTxnRequest, context: RequestContext) -> Mapping[str, object]:
     """Add all partitions to the transaction, or none if any is invalid. Respond once they are stored."""
     controller = context.services.controller
     errors = {
@@ -64,7 +64,7 @@ async def handle(request: "AddPartitionsToTxnRequest", context: RequestContext) 
     }
 
 
-def _error(topic: str, partition: int, controller: "Controller") -> ErrorCode:
+def _error(topic: str, partition: int, controller: Controller) -> ErrorCode:
     if topic in OWN_TOPICS:
         return ErrorCode.TOPIC_AUTHORIZATION_FAILED
     metadata = controller.topics.get(topic)

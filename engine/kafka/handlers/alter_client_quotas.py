@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import AlterClientQuotasRequest
 
 
-async def handle(request: "AlterClientQuotasRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: AlterClientQuotasRequest, context: RequestContext) -> Mapping[str, object]:
     """Apply the changes and, once they are in effect, return one result per entity in request order."""
     changes = [
         QuotaChange(

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import AlterConfigsRequest
 
 
-async def handle(request: "AlterConfigsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: AlterConfigsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return one response per resource, in request order. A null or omitted config is unset."""
     resources = [
         (

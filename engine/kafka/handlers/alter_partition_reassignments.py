@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 async def handle(
-    request: "AlterPartitionReassignmentsRequest", context: RequestContext
+    request: AlterPartitionReassignmentsRequest, context: RequestContext
 ) -> Mapping[str, object]:
     """Return one result per partition once the reassignments have started."""
     controller: Controller = context.services.controller
@@ -70,7 +70,7 @@ async def handle(
     }
 
 
-def _replication_factor(controller: "Controller", topic: str, index: int) -> int | None:
+def _replication_factor(controller: Controller, topic: str, index: int) -> int | None:
     metadata = controller.topics.get(topic)
     if metadata is None or not 0 <= index < len(metadata.partitions):
         return None  # the controller reports the unknown partition

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import AlterReplicaLogDirsRequest
 
 
-async def handle(request: "AlterReplicaLogDirsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: AlterReplicaLogDirsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return one result per partition. If a partition is listed under several directories, the last one applies."""
     destinations: dict[str, dict[int, str]] = {}
     for directory in request.dirs:
@@ -41,7 +41,7 @@ async def handle(request: "AlterReplicaLogDirsRequest", context: RequestContext)
     }
 
 
-def _replica_error(partitions: "PartitionManager", topic: str, index: int) -> ErrorCode:
+def _replica_error(partitions: PartitionManager, topic: str, index: int) -> ErrorCode:
     if partitions.replica(topic, index) is not None:
         return ErrorCode.NONE
     code = partitions.missing_error(topic, index)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import AlterShareGroupOffsetsRequest
 
 
-async def handle(request: "AlterShareGroupOffsetsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: AlterShareGroupOffsetsRequest, context: RequestContext) -> Mapping[str, object]:
     """Set the offsets of existing partitions and respond once they are stored. Unknown partitions get an error."""
     if not context.services.controller.state.features.has(SHARE_GROUPS):
         return {"error_code": ErrorCode.UNSUPPORTED_VERSION, "responses": []}
@@ -49,7 +49,7 @@ async def handle(request: "AlterShareGroupOffsetsRequest", context: RequestConte
     return {"throttle_time_ms": 0, "error_code": ErrorCode.NONE, "responses": responses}
 
 
-def _deleted_below(partition: "PartitionMetadata", log_ranges: Mapping[int, tuple[int, int]]) -> int:
+def _deleted_below(partition: PartitionMetadata, log_ranges: Mapping[int, tuple[int, int]]) -> int:
     """Return the first offset that is not known to be deleted. Enabling remote reads can lower the log start."""
     log_start, _ = log_ranges.get(partition.log_id, (0, 0))
     archive = partition.archive

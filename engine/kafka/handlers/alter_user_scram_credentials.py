@@ -18,9 +18,7 @@ if TYPE_CHECKING:
 _MECHANISM_NAMES = {code: name for name, code in MECHANISM_CODES.items()}
 
 
-async def handle(
-    request: "AlterUserScramCredentialsRequest", context: "RequestContext"
-) -> Mapping[str, object]:
+async def handle(request: AlterUserScramCredentialsRequest, context: RequestContext) -> Mapping[str, object]:
     """Apply the changes and return one result per user."""
     changes = []
     unknown = []

@@ -74,7 +74,7 @@ def finalized_features(cluster: Features) -> dict[str, int]:
     return {name: FEATURES[name][1] for name, feature in FINALIZED.items() if cluster.has(feature)}
 
 
-def _request_error(request: "Message", services: "Services") -> ErrorCode:
+def _request_error(request: Message, services: Services) -> ErrorCode:
     """Validate the client software name and version, and the expected cluster id and node id (both or neither)."""
     if not all(map(_SOFTWARE.fullmatch, (request.client_software_name, request.client_software_version))):
         return ErrorCode.INVALID_REQUEST
@@ -89,7 +89,7 @@ def _request_error(request: "Message", services: "Services") -> ErrorCode:
     return ErrorCode.NONE if is_intended_broker else ErrorCode.REBOOTSTRAP_REQUIRED
 
 
-def handle(call: "Call") -> None:
+def handle(call: Call) -> None:
     """Respond immediately, and record the client's software in its session."""
     if len(call.frame) > REQUEST_BYTES_MAX:
         raise DecodeError(f"the request has {len(call.frame)} bytes, more than {REQUEST_BYTES_MAX}")

@@ -16,7 +16,7 @@ CLASSIC_MEMBER, CONSUMER_MEMBER = 0, 1
 """Values of `member_type`, which identifies the member's group protocol."""
 
 
-def _details(group: "ConsumerGroupDescription", context: RequestContext) -> dict[str, object]:
+def _details(group: ConsumerGroupDescription, context: RequestContext) -> dict[str, object]:
     return {
         "assignment_epoch": group.target_epoch,
         "assignor_name": group.assignor,
@@ -39,7 +39,7 @@ def _details(group: "ConsumerGroupDescription", context: RequestContext) -> dict
     }
 
 
-async def handle(request: "ConsumerGroupDescribeRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ConsumerGroupDescribeRequest, context: RequestContext) -> Mapping[str, object]:
     describe = context.services.coordinator.describe_consumer_group
     return await group_descriptions.describe_groups(
         request, context, describe, lambda group: group.topics, lambda group: _details(group, context)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 CLIENT_GENERATED_MEMBER_ID_FROM = 1
 
 
-async def handle(request: "ConsumerGroupHeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ConsumerGroupHeartbeatRequest, context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
     if not context.services.controller.state.features.has(CONSUMER_GROUPS):
         message = f"requires cluster version {FEATURES[CONSUMER_GROUPS]}: upgrade all brokers first"

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import CreateAclsRequest
 
 
-async def handle(request: "CreateAclsRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: CreateAclsRequest, context: RequestContext) -> Mapping[str, object]:
     """Create the ACLs and, once they are in effect, return one result per ACL in request order."""
     acls = [
         Acl(

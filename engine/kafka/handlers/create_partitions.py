@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import CreatePartitionsRequest
 
 
-async def handle(request: "CreatePartitionsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: CreatePartitionsRequest, context: RequestContext) -> Mapping[str, object]:
     """Add the partitions and return one result per topic name."""
     controller: Controller = context.services.controller
     topics = [
@@ -60,7 +60,7 @@ async def handle(request: "CreatePartitionsRequest", context: RequestContext) ->
     }
 
 
-def _added_partitions(topic: NewPartitions, controller: "Controller") -> int:
+def _added_partitions(topic: NewPartitions, controller: Controller) -> int:
     """Return the number of partitions to create."""
     metadata = controller.topics.get(topic.name)
     return 0 if metadata is None else topic.count - len(metadata.partitions)

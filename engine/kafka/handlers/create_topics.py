@@ -26,7 +26,7 @@ RESULTS_PER_ITERATION = 20
 """Number of topic results, including their configs, built per event loop iteration."""
 
 
-async def handle(request: "CreateTopicsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: CreateTopicsRequest, context: RequestContext) -> Mapping[str, object]:
     """Create the topics and return one result per topic name."""
     controller: Controller = context.services.controller
     topics = [

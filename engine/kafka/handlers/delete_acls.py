@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import DeleteAclsRequest
 
 
-async def handle(request: "DeleteAclsRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: DeleteAclsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the deleted ACLs of each filter, in request order, once the deletion is in effect."""
     filters = [acl_filter(item) for item in request.filters]
     results: list[Mapping[str, object]]

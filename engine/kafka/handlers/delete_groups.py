@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import DeleteGroupsRequest
 
 
-async def handle(request: "DeleteGroupsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DeleteGroupsRequest, context: RequestContext) -> Mapping[str, object]:
     """Delete the groups and respond once the tombstones are stored. A group listed twice gets one result."""
     group_ids = list(dict.fromkeys(request.groups_names))
     errors = await context.services.coordinator.delete_groups(group_ids)

@@ -23,7 +23,7 @@ and the bucket.
 """
 
 
-async def handle(request: "DeleteRecordsRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: DeleteRecordsRequest, context: RequestContext) -> Mapping[str, object]:
     """Trim each requested partition, and return its low watermark or error."""
     topics: list[Mapping[str, object]] = []
     for topic in request.topics:
@@ -38,7 +38,7 @@ async def handle(request: "DeleteRecordsRequest", context: "RequestContext") -> 
 
 
 async def _delete(
-    topic: str, requested: "DeleteRecordsRequest.Topics.Partitions", context: "RequestContext"
+    topic: str, requested: DeleteRecordsRequest.Topics.Partitions, context: RequestContext
 ) -> dict[str, object]:
     index = requested.partition_index
     if topic in OWN_TOPICS:

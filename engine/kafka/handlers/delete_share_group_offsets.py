@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import DeleteShareGroupOffsetsRequest
 
 
-async def handle(request: "DeleteShareGroupOffsetsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DeleteShareGroupOffsetsRequest, context: RequestContext) -> Mapping[str, object]:
     """Delete the offsets and respond once the deletion is stored."""
     topics = context.services.controller.topics
     by_name = {requested.topic_name: topics.get(requested.topic_name) for requested in request.topics}

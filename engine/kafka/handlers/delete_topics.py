@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import DeleteTopicsRequest
 
 
-async def handle(request: "DeleteTopicsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DeleteTopicsRequest, context: RequestContext) -> Mapping[str, object]:
     """Delete the topics and return one result per topic."""
     controller: Controller = context.services.controller
     targets: list[str | UUID] = []
@@ -72,7 +72,7 @@ async def handle(request: "DeleteTopicsRequest", context: RequestContext) -> Map
     }
 
 
-def _partitions(target: str | UUID, controller: "Controller") -> int:
+def _partitions(target: str | UUID, controller: Controller) -> int:
     """Return the number of partitions to delete."""
     topic = (
         controller.topics.get(target)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import DescribeAclsRequest
 
 
-async def handle(request: "DescribeAclsRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: DescribeAclsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the matching ACLs from this broker's copy of the metadata."""
     request_filter = acl_filter(request)
     entries: dict[tuple[int, str, int], list[Acl]] = {}

@@ -18,7 +18,7 @@ EXACT, DEFAULT, ANY = range(3)
 _KNOWN = frozenset({USER, CLIENT_ID, PREFIX, ADDRESS})
 
 
-async def handle(request: "DescribeClientQuotasRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: DescribeClientQuotasRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the matching quotas from this broker's copy of the metadata.
 
     A filter without components matches all entities. `strict` excludes entities that have additional entity
@@ -44,7 +44,7 @@ async def handle(request: "DescribeClientQuotasRequest", context: "RequestContex
     }
 
 
-def _matches(request: "DescribeClientQuotasRequest", entity: Entity) -> bool:
+def _matches(request: DescribeClientQuotasRequest, entity: Entity) -> bool:
     if request.strict and len(entity) != len(request.components):
         return False
     names = dict(entity)
@@ -55,7 +55,7 @@ def _matches(request: "DescribeClientQuotasRequest", entity: Entity) -> bool:
     )
 
 
-def _error(request: "DescribeClientQuotasRequest") -> tuple[ErrorCode, str] | None:
+def _error(request: DescribeClientQuotasRequest) -> tuple[ErrorCode, str] | None:
     """Return the error for an invalid filter, or None."""
     kinds = [component.entity_type for component in request.components]
     unknown = next((kind for kind in kinds if kind not in _KNOWN), None)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 BROKERS, CONTROLLERS = 1, 2
 
 
-async def handle(request: "DescribeClusterRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DescribeClusterRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the live brokers, and fenced ones if requested. As in Kafka, a request for controller endpoints
     is rejected.
     """

@@ -29,7 +29,7 @@ class ConfigsUnavailable(Exception):
         self.code = code
 
 
-async def handle(request: "DescribeConfigsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DescribeConfigsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return one result per resource, in request order."""
     results: list[Mapping[str, object]] = []
     topics = TopicEntries(context.services.controller, context.services.cluster_config.values)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 NOT_FOUND_FROM = 6
 
 
-def _group(description: "GroupDescription", operations: int, version: int) -> dict[str, object]:
+def _group(description: GroupDescription, operations: int, version: int) -> dict[str, object]:
     error, message = description.error, None
     if error is ErrorCode.GROUP_ID_NOT_FOUND:
         if version < NOT_FOUND_FROM:
@@ -52,7 +52,7 @@ def _group(description: "GroupDescription", operations: int, version: int) -> di
     }
 
 
-async def handle(request: "DescribeGroupsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DescribeGroupsRequest, context: RequestContext) -> Mapping[str, object]:
     def operations(group_id: str) -> int:
         if not request.include_authorized_operations:
             return OPERATIONS_NOT_REQUESTED

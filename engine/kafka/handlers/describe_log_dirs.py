@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import DescribeLogDirsRequest
 
 
-async def handle(request: "DescribeLogDirsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DescribeLogDirsRequest, context: RequestContext) -> Mapping[str, object]:
     """Describe the data directory and the buckets. Partitions without a replica on this broker are omitted."""
     partitions = context.services.partitions
     directory: Path = context.services.node_config.data_directory
@@ -52,8 +52,8 @@ async def handle(request: "DescribeLogDirsRequest", context: RequestContext) -> 
 
 
 def _requested_partitions(
-    request_topics: "tuple[DescribeLogDirsRequest.Topics, ...] | None", partitions: "PartitionManager"
-) -> "list[Partition]":
+    request_topics: tuple[DescribeLogDirsRequest.Topics, ...] | None, partitions: PartitionManager
+) -> list[Partition]:
     if request_topics is None:
         return list(partitions)
     requested = {(topic.topic, index) for topic in request_topics for index in topic.partitions}
@@ -61,7 +61,7 @@ def _requested_partitions(
 
 
 async def _topics(
-    context: RequestContext, sizes: "Iterable[tuple[Partition, int]]"
+    context: RequestContext, sizes: Iterable[tuple[Partition, int]]
 ) -> list[Mapping[str, object]]:
     grouped: dict[str, list[tuple[int, int]]] = {}
     async for partition, size in ResponsePacer(context).each(sizes):
@@ -76,7 +76,7 @@ def _partition(entry: tuple[int, int]) -> Mapping[str, object]:
 
 
 async def _buckets(
-    request_topics: "tuple[DescribeLogDirsRequest.Topics, ...] | None", context: RequestContext
+    request_topics: tuple[DescribeLogDirsRequest.Topics, ...] | None, context: RequestContext
 ) -> list[Mapping[str, object]]:
     """Return one log directory per bucket. Partitions whose archived size is unavailable are omitted."""
     partitions = context.services.partitions

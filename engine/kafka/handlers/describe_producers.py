@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import DescribeProducersRequest
 
 
-async def handle(request: "DescribeProducersRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: DescribeProducersRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the active producers, or an error, for each requested partition."""
     pacer = ResponsePacer(context)
     topics = []
@@ -28,7 +28,7 @@ async def handle(request: "DescribeProducersRequest", context: "RequestContext")
     return {"throttle_time_ms": 0, "topics": topics}
 
 
-def _describe(topic: str, index: int, context: "RequestContext") -> Mapping[str, Any]:
+def _describe(topic: str, index: int, context: RequestContext) -> Mapping[str, Any]:
     partitions = context.services.partitions
     partition: Partition | None = partitions.get(topic, index)
     if (
@@ -72,7 +72,7 @@ def _describe(topic: str, index: int, context: "RequestContext") -> Mapping[str,
 
 
 def _producers_with_pending_offsets(
-    index: int, partition: "Partition", context: "RequestContext"
+    index: int, partition: Partition, context: RequestContext
 ) -> Iterator[dict[str, object]]:
     """Yield the producers with pending transactional offsets, which are not stored as transactional batches."""
     for producer_id, producer in context.services.coordinator.open_transactions(index).items():

@@ -17,7 +17,7 @@ METADATA_TOPIC = "__cluster_metadata"
 """Kafka's name for the controller log."""
 
 
-async def handle(request: "DescribeQuorumRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DescribeQuorumRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the quorum state as seen by the controller leader."""
     services = context.services
     listener = (context.session.listener or "kafka").upper()  # Java clients require upper case
@@ -59,7 +59,7 @@ async def handle(request: "DescribeQuorumRequest", context: RequestContext) -> M
     }
 
 
-def _replica(member: "QuorumMember") -> Mapping[str, object]:
+def _replica(member: QuorumMember) -> Mapping[str, object]:
     return {
         "replica_id": member.node_id,
         "replica_directory_id": None,

@@ -21,9 +21,7 @@ LAG_FROM = 1
 UNKNOWN_LAG = -1
 
 
-async def handle(
-    request: "DescribeShareGroupOffsetsRequest", context: RequestContext
-) -> Mapping[str, object]:
+async def handle(request: DescribeShareGroupOffsetsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return one result per group, in request order."""
     groups = [await _group(requested.group_id, requested.topics, context) for requested in request.groups]
     return {"throttle_time_ms": 0, "groups": groups}
@@ -31,7 +29,7 @@ async def handle(
 
 async def _group(
     group_id: str,
-    requested: "Iterable[DescribeShareGroupOffsetsRequest.Groups.Topics] | None",
+    requested: Iterable[DescribeShareGroupOffsetsRequest.Groups.Topics] | None,
     context: RequestContext,
 ) -> dict[str, object]:
     offsets = context.services.coordinator.share_offsets(group_id)
@@ -65,7 +63,7 @@ def _topic(
     group_id: str,
     name: str,
     partitions: Iterable[int],
-    topic: "TopicMetadata | None",
+    topic: TopicMetadata | None,
     states: Mapping[StateKey, ShareState],
     log_ranges: Mapping[int, tuple[int, int]],
     context: RequestContext,

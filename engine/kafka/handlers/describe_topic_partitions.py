@@ -21,7 +21,7 @@ PARTITIONS_MAX = 2_000
 """Maximum partitions per response, regardless of the requested limit (Kafka's max.request.partition.size.limit)."""
 
 
-async def handle(request: "DescribeTopicPartitionsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: DescribeTopicPartitionsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return one page of partitions starting at the request's cursor, and the cursor of the next page."""
     controller: Controller = context.services.controller
     start_topic, start_index = "", 0

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import DescribeTransactionsRequest
 
 
-async def handle(request: "DescribeTransactionsRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: DescribeTransactionsRequest, context: RequestContext) -> Mapping[str, object]:
     """Describe each distinct transactional id."""
     ids = dict.fromkeys(request.transactional_ids)
     return {
@@ -27,7 +27,7 @@ async def handle(request: "DescribeTransactionsRequest", context: "RequestContex
     }
 
 
-def _describe(transactional_id: str, context: "RequestContext") -> Mapping[str, object]:
+def _describe(transactional_id: str, context: RequestContext) -> Mapping[str, object]:
     transaction: TransactionView | ErrorCode = ErrorCode.INVALID_REQUEST
     if transactional_id:
         transaction = context.services.transaction_coordinator.describe(transactional_id)

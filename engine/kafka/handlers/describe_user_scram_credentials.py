@@ -18,7 +18,7 @@ MECHANISM_CODES = {"SCRAM-SHA-256": 1, "SCRAM-SHA-512": 2}
 
 
 async def handle(
-    request: "DescribeUserScramCredentialsRequest", context: "RequestContext"
+    request: DescribeUserScramCredentialsRequest, context: RequestContext
 ) -> Mapping[str, object]:
     """Describe the requested users, or all users if the request lists none."""
     await expect_elements(context, len(request.users or context.services.controller.users.by_name))
@@ -35,7 +35,7 @@ async def handle(
 
 
 def _described(
-    name: str, credentials: "Mapping[str, ScramCredential] | None", count: int
+    name: str, credentials: Mapping[str, ScramCredential] | None, count: int
 ) -> Mapping[str, object]:
     code, message = ErrorCode.NONE, None
     if count > 1:

@@ -21,7 +21,7 @@ POLL_S = 0.02
 Result = tuple[ErrorCode, str | None]
 
 
-async def handle(request: "ElectLeadersRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ElectLeadersRequest, context: RequestContext) -> Mapping[str, object]:
     """Return one result per partition once the preferred replicas lead or the timeout expires."""
     services = context.services
     requested = _requested_partitions(request, services)
@@ -59,7 +59,7 @@ async def handle(request: "ElectLeadersRequest", context: RequestContext) -> Map
     }
 
 
-def _requested_partitions(request: "ElectLeadersRequest", services: "Services") -> dict[str, list[int]]:
+def _requested_partitions(request: ElectLeadersRequest, services: Services) -> dict[str, list[int]]:
     if request.topic_partitions is None:
         return {
             name: list(range(len(topic.partitions))) for name, topic in services.controller.topics.items()
@@ -71,9 +71,7 @@ def _requested_partitions(request: "ElectLeadersRequest", services: "Services") 
     return requested
 
 
-async def _elect(
-    services: "Services", topic: str, index: int, timeout_s: float, *, preferred: bool
-) -> Result:
+async def _elect(services: Services, topic: str, index: int, timeout_s: float, *, preferred: bool) -> Result:
     metadata = services.controller.topics.get(topic)
     if metadata is None or not 0 <= index < len(metadata.partitions):
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"partition {topic[:300]}/{index} does not exist"
@@ -98,7 +96,7 @@ async def _elect(
 
 
 async def _wait_for_leader(
-    services: "Services", partition: "PartitionMetadata", target: int, timeout_s: float
+    services: Services, partition: PartitionMetadata, target: int, timeout_s: float
 ) -> Result:
     deadline = services.loop.time() + timeout_s
     while services.loop.time() < deadline:

@@ -19,7 +19,7 @@ FENCED_FROM = 2
 BUMPS_EPOCH_FROM = 5
 
 
-async def handle(request: "EndTxnRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: EndTxnRequest, context: RequestContext) -> Mapping[str, object]:
     """Respond once the commit or abort decision is stored. The markers are written afterwards."""
     response = await context.services.transaction_coordinator.end(
         EndRequest(

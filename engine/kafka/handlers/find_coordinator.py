@@ -79,11 +79,11 @@ async def _find(key: str, key_type: int, context: RequestContext, deadline: floa
 
 async def _coordinator(
     key: str,
-    coordinator: "GroupCoordinator | TransactionCoordinator",
+    coordinator: GroupCoordinator | TransactionCoordinator,
     topic_name: str,
     context: RequestContext,
     deadline: float,
-) -> "tuple[ErrorCode, BrokerAddress | None]":
+) -> tuple[ErrorCode, BrokerAddress | None]:
     """Return the leader of the key's partition in the coordinator's topic.
 
     Waits for an election in progress until `deadline` (event loop time).
@@ -110,10 +110,10 @@ async def _coordinator(
 
 async def _current_leader(
     key: str,
-    coordinator: "GroupCoordinator | TransactionCoordinator",
-    partition: "PartitionMetadata",
+    coordinator: GroupCoordinator | TransactionCoordinator,
+    partition: PartitionMetadata,
     context: RequestContext,
-) -> "tuple[ErrorCode, BrokerAddress | None]":
+) -> tuple[ErrorCode, BrokerAddress | None]:
     """Return the partition's current leader, or an error if it is unavailable."""
     services = context.services
     leader = services.controller.leader_of(partition).node_id
@@ -142,7 +142,7 @@ def _close_if_stranded(context: RequestContext, results: list[dict[str, object]]
             raise CloseConnection(stranded_clients.CLOSE_REASON)
 
 
-async def handle(request: "FindCoordinatorRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: FindCoordinatorRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the coordinator of each distinct key, in request order."""
     body: dict[str, Any] = {"throttle_time_ms": 0}
     deadline = asyncio.get_running_loop().time() + LEADER_WAIT_S_MAX

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from engine.wire import request_types
 
 
-async def handle(request: "request_types.HeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: request_types.HeartbeatRequest, context: RequestContext) -> Mapping[str, object]:
     error = await context.services.coordinator.heartbeat(
         HeartbeatRequest(
             group_id=request.group_id,

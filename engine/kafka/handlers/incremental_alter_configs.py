@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import IncrementalAlterConfigsRequest
 
 
-async def handle(request: "IncrementalAlterConfigsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: IncrementalAlterConfigsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return one response per resource, in request order."""
     resources = [
         (

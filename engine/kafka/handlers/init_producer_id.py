@@ -30,7 +30,7 @@ NO_EPOCH = -1
 FENCED_FROM = 4
 
 
-async def handle(request: "InitProducerIdRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: InitProducerIdRequest, context: RequestContext) -> Mapping[str, object]:
     """Allocate a new producer id."""
     controller: Controller = context.services.controller
     if request.transactional_id == "":
@@ -54,7 +54,7 @@ async def handle(request: "InitProducerIdRequest", context: RequestContext) -> M
 
 
 async def _transactional(
-    transactional_id: str, request: "InitProducerIdRequest", context: RequestContext
+    transactional_id: str, request: InitProducerIdRequest, context: RequestContext
 ) -> Mapping[str, object]:
     coordinator = context.services.transaction_coordinator
     if (reason := coordinator.refusal()) is not None:

@@ -18,7 +18,7 @@ MEMBER_ID_REQUIRED_FROM = 4
 SKIP_ASSIGNMENT_FROM = 9
 
 
-async def handle(request: "JoinGroupRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: JoinGroupRequest, context: RequestContext) -> Mapping[str, object]:
     """Join the group, and respond once the new generation starts."""
     has_rebalance_timeout = context.api_version >= REBALANCE_TIMEOUT_FROM
     response: JoinResponse = await context.services.coordinator.join(

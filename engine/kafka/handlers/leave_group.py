@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 BATCH_FROM = 3
 
 
-async def handle(request: "LeaveGroupRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: LeaveGroupRequest, context: RequestContext) -> Mapping[str, object]:
     """Remove the members. Before version 3, the single member's error is the top-level error."""
     is_batch = context.api_version >= BATCH_FROM
     if is_batch:

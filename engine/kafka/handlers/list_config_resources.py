@@ -23,7 +23,7 @@ TYPES = (
 )
 
 
-async def handle(request: "ListConfigResourcesRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ListConfigResourcesRequest, context: RequestContext) -> Mapping[str, object]:
     """List resources of the requested types, or of all types if none is given. Version 0 covers only client metrics."""
     resource_types_requested = frozenset(request.resource_types or TYPES)
     if context.api_version == 0:

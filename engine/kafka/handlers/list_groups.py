@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import ListGroupsRequest
 
 
-async def handle(request: "ListGroupsRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ListGroupsRequest, context: RequestContext) -> Mapping[str, object]:
     """List the matching groups. Filters are case-insensitive, and unknown values match nothing."""
     runtime = context.services.coordinator.runtime
     groups = shard_by_shard(runtime.serving(), lambda shard: shard.list())

@@ -32,7 +32,7 @@ _FIRST_VERSION = {-3: 7, -4: 8, -5: 9, -6: 11}
 """The first version that supports each special timestamp."""
 
 
-async def handle(request: "ListOffsetsRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: ListOffsetsRequest, context: RequestContext) -> Mapping[str, object]:
     """Return an offset or an error for each requested partition."""
     partitions, isolation = context.services.partitions, request.isolation_level
     duplicates = _duplicates(request)
@@ -69,7 +69,7 @@ async def handle(request: "ListOffsetsRequest", context: "RequestContext") -> Ma
     return {"topics": topics}
 
 
-def _duplicates(request: "ListOffsetsRequest") -> set[tuple[str, int]]:
+def _duplicates(request: ListOffsetsRequest) -> set[tuple[str, int]]:
     """Return the (topic, partition) pairs that the request lists more than once."""
     seen: set[tuple[str, int]] = set()
     duplicates = set()
@@ -83,7 +83,7 @@ def _duplicates(request: "ListOffsetsRequest") -> set[tuple[str, int]]:
 
 
 async def _search(
-    partition: "Partition", index: int, timestamp: int, isolation: int, context: "RequestContext"
+    partition: Partition, index: int, timestamp: int, isolation: int, context: RequestContext
 ) -> dict[str, object]:
     """Look up an offset in the partition's records or in object storage."""
     partitions, log = context.services.partitions, partition.log

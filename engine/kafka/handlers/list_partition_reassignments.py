@@ -13,9 +13,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import ListPartitionReassignmentsRequest
 
 
-async def handle(
-    request: "ListPartitionReassignmentsRequest", context: RequestContext
-) -> Mapping[str, object]:
+async def handle(request: ListPartitionReassignmentsRequest, context: RequestContext) -> Mapping[str, object]:
     """List the reassignments of the requested partitions, or of all if the topic list is null."""
     controller: Controller = context.services.controller
     requested: dict[str, set[int]] | None = None

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import ListTransactionsRequest
 
 
-async def handle(request: "ListTransactionsRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: ListTransactionsRequest, context: RequestContext) -> Mapping[str, object]:
     """List the matching transactions. Unknown state filters match nothing and are reported in the response."""
     pattern = request.transactional_id_pattern
     if pattern:
@@ -34,7 +34,7 @@ async def handle(request: "ListTransactionsRequest", context: "RequestContext") 
     states, producer_ids = set(request.state_filters), set(request.producer_id_filters)
     now_ms = context.services.clock.wall_ms()
 
-    def is_wanted(view: "TransactionView") -> bool:
+    def is_wanted(view: TransactionView) -> bool:
         if states and view.state.title not in states:
             return False
         if producer_ids and view.producer_id not in producer_ids:

@@ -69,7 +69,7 @@ class ResponseCache:
         self._controller: object = None
         self._advertised: object = None
 
-    def _clear_if_stale(self, services: "Services") -> None:
+    def _clear_if_stale(self, services: Services) -> None:
         controller = services.controller
         if (
             controller.epoch != self._epoch
@@ -84,7 +84,7 @@ class ResponseCache:
             self._controller = controller
             self._advertised = services.advertised
 
-    def topics(self, services: "Services", view: View) -> EncodedTopics:
+    def topics(self, services: Services, view: View) -> EncodedTopics:
         """Return the encoded topics of `view`, for a response that starts now."""
         self._clear_if_stale(services)
         topics = self._topics.get(view)
@@ -94,25 +94,25 @@ class ResponseCache:
             topics = self._topics[view] = EncodedTopics(services.controller, view)
         return topics
 
-    def find(self, services: "Services", key: tuple[int, str, bytes]) -> bytes | None:
+    def find(self, services: Services, key: tuple[int, str, bytes]) -> bytes | None:
         """Return the cached response body, or None if there is no valid one."""
         self._clear_if_stale(services)
         return self._responses.get(key)
 
-    def keep(self, services: "Services", key: tuple[int, str, bytes], body: bytes) -> None:
+    def keep(self, services: Services, key: tuple[int, str, bytes], body: bytes) -> None:
         """Cache a body until the metadata changes, if the limits allow it."""
         self._clear_if_stale(services)
         if len(self._responses) < RESPONSES_MAX and self._bytes + len(body) <= RESPONSES_BYTES_MAX:
             self._responses[key] = body
             self._bytes += len(body)
 
-    def find_build(self, services: "Services", key: tuple[int, str, bytes]) -> "Task[BuiltResponse] | None":
+    def find_build(self, services: Services, key: tuple[int, str, bytes]) -> Task[BuiltResponse] | None:
         """Return the build in progress for `key`, if it began in the current metadata epoch."""
         self._clear_if_stale(services)
         return self._builds.get(key)
 
     def share_build(
-        self, services: "Services", key: tuple[int, str, bytes], build: "Task[BuiltResponse]"
+        self, services: Services, key: tuple[int, str, bytes], build: Task[BuiltResponse]
     ) -> None:
         """Let requests join a new build until it ends or the metadata changes, if the limit allows it."""
         self._clear_if_stale(services)
@@ -120,7 +120,7 @@ class ResponseCache:
             self._builds[key] = build
             build.add_done_callback(partial(self._forget_build, key))
 
-    def _forget_build(self, key: tuple[int, str, bytes], build: "Task[BuiltResponse]") -> None:
+    def _forget_build(self, key: tuple[int, str, bytes], build: Task[BuiltResponse]) -> None:
         if self._builds.get(key) is build:
             del self._builds[key]
 
@@ -128,7 +128,7 @@ class ResponseCache:
 _responses = ResponseCache()
 
 
-def _should_try_another_broker(call: "Call") -> bool:
+def _should_try_another_broker(call: Call) -> bool:
     """Count the request if this broker is cut off and cannot serve it. Return whether to close the connection."""
     connection, controller = call.connection, call.services.controller
     if not stranded_clients.misses_leaders(controller):
@@ -140,7 +140,7 @@ def _should_try_another_broker(call: "Call") -> bool:
     return connection.stale_metadata_lookups > stranded_clients.METADATA_LOOKUPS_MAX
 
 
-def _omitted_brokers(call: "Call", requested: "list[str | UUID] | None") -> set[int]:
+def _omitted_brokers(call: Call, requested: list[str | UUID] | None) -> set[int]:
     """Return the brokers to hide from a client that is about to be disconnected."""
     lookups = call.connection.stale_metadata_lookups
     if (
@@ -152,12 +152,12 @@ def _omitted_brokers(call: "Call", requested: "list[str | UUID] | None") -> set[
     return set()
 
 
-def _report_unknown_topics(call: "Call | RequestContext", names: list[str]) -> None:
+def _report_unknown_topics(call: Call | RequestContext, names: list[str]) -> None:
     for name in names[:SUBJECTS_MAX]:
         topic_unknown(call.services, name, describe_client(call.session, call.client_id))
 
 
-def handle(call: "Call") -> None:
+def handle(call: Call) -> None:
     """Respond with this broker's metadata, unless it is known to be stale."""
     if _should_try_another_broker(call):
         call.close(stranded_clients.CLOSE_REASON)
@@ -169,12 +169,12 @@ def handle(call: "Call") -> None:
         _respond_in_task(call, _forward(call))
 
 
-async def _forward(call: "Call") -> None:
+async def _forward(call: Call) -> None:
     if not await fence.forward(call):
         _serve_here(call)
 
 
-async def serve_forwarded(request: "Message", context: "RequestContext") -> bytes:
+async def serve_forwarded(request: Message, context: RequestContext) -> bytes:
     """Return the response body for a client of a broker whose metadata lags."""
     services, session, permissions = context.services, context.session, context.permissions
     requested = requested_topics(context.api_version, request)
@@ -188,7 +188,7 @@ async def serve_forwarded(request: "Message", context: "RequestContext") -> byte
 
 
 def _names_to_create(
-    services: "Services", permissions: Permissions, request: "Message", requested: "list[str | UUID] | None"
+    services: Services, permissions: Permissions, request: Message, requested: list[str | UUID] | None
 ) -> list[str]:
     if requested is None or not (request.allow_auto_topic_creation and auto_create.is_enabled(services)):
         return []
@@ -196,7 +196,7 @@ def _names_to_create(
     return [name for name in missing if permissions.may(Operation.DESCRIBE, Resource.TOPIC, name)]
 
 
-def _serve_here(call: "Call") -> None:
+def _serve_here(call: Call) -> None:
     """Respond from the cache or immediately. Large responses and topic auto-creation run in a task."""
     services = call.services
     listener = call.session.listener
@@ -227,7 +227,7 @@ def _serve_here(call: "Call") -> None:
         _build_and_respond(call, request, requested, {}, key)
 
 
-def _respond_in_task(call: "Call", responding: "Coroutine[Any, Any, None]") -> None:
+def _respond_in_task(call: Call, responding: Coroutine[Any, Any, None]) -> None:
     """Run the coroutine that responds in a task, and close the connection if it fails."""
 
     async def respond() -> None:
@@ -247,10 +247,10 @@ def _respond_in_task(call: "Call", responding: "Coroutine[Any, Any, None]") -> N
 
 
 def _build_and_respond(
-    call: "Call",
-    request: "Message",
-    requested: "list[str | UUID] | None",
-    refused: "Mapping[str, ErrorCode]",
+    call: Call,
+    request: Message,
+    requested: list[str | UUID] | None,
+    refused: Mapping[str, ErrorCode],
     key: tuple[int, str, bytes] | None,
 ) -> None:
     """Build the response, and send it at once if that takes one step. Otherwise a task takes one step per event
@@ -309,17 +309,17 @@ def _build_and_respond(
     task.add_done_callback(partial(_respond_from_build, call))
 
 
-async def _run_steps(steps: "Iterator[bool]") -> None:
+async def _run_steps(steps: Iterator[bool]) -> None:
     for _ in steps:
         await asyncio.sleep(0)
 
 
-def _respond(call: "Call", response: BuiltResponse) -> None:
+def _respond(call: Call, response: BuiltResponse) -> None:
     _report_unknown_topics(call, response.unknown_topics)
     call.respond_body(response.body)
 
 
-def _respond_from_build(call: "Call", build: "Task[BuiltResponse]") -> None:
+def _respond_from_build(call: Call, build: Task[BuiltResponse]) -> None:
     """Respond with the result of a finished build, or close the connection if it failed or was cancelled."""
     if build.cancelled():
         call.close("the broker is shutting down")
@@ -336,7 +336,7 @@ def _respond_from_build(call: "Call", build: "Task[BuiltResponse]") -> None:
 
 
 async def _create_then_respond(
-    call: "Call", request: "Message", requested: "list[str | UUID] | None", missing: list[str]
+    call: Call, request: Message, requested: list[str | UUID] | None, missing: list[str]
 ) -> None:
     refused = await auto_create.create_missing(
         call.services, call.connection.permissions, missing, call.session

@@ -23,9 +23,7 @@ _new_tuple = tuple.__new__
 """Creates a named tuple in half the time of its constructor, which is a Python function."""
 
 
-async def handle(
-    request: "request_types.OffsetCommitRequest", context: RequestContext
-) -> Mapping[str, object]:
+async def handle(request: request_types.OffsetCommitRequest, context: RequestContext) -> Mapping[str, object]:
     """Commit the offsets of existing partitions, and respond once they are stored. `retention_time_ms` is ignored."""
     controller = context.services.controller
     has_topic_ids = context.api_version >= TOPIC_IDS_FROM

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import OffsetDeleteRequest
 
 
-async def handle(request: "OffsetDeleteRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: OffsetDeleteRequest, context: RequestContext) -> Mapping[str, object]:
     """Delete the offsets and respond once the tombstones are stored. A group error is reported only at the
     top level.
     """

@@ -81,7 +81,7 @@ def _all_topics(fetched: FetchedOffsets, *, require_stable: bool, context: Reque
 
 def _fetch(
     group_id: str,
-    topics: "Iterable[OffsetFetchRequest.Topics | OffsetFetchRequest.Groups.Topics] | None",
+    topics: Iterable[OffsetFetchRequest.Topics | OffsetFetchRequest.Groups.Topics] | None,
     *,
     require_stable: bool,
     context: RequestContext,
@@ -140,7 +140,7 @@ def _close_on_coordinator_error(error: ErrorCode, group_id: str, *, stable: bool
         raise CloseConnection(f"group {group_id!r} has another coordinator: the client must look it up again")
 
 
-async def handle(request: "OffsetFetchRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: OffsetFetchRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the stored offsets, with -1 for unknown groups and for partitions without a commit."""
     stable = bool(request.require_stable)
     if context.api_version < BATCH_FROM:

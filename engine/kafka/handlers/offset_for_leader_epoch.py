@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import OffsetForLeaderEpochRequest
 
 
-async def handle(request: "OffsetForLeaderEpochRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: OffsetForLeaderEpochRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the epoch's end offset, or an error, for each requested partition."""
     return {
         "topics": [
@@ -31,7 +31,7 @@ async def handle(request: "OffsetForLeaderEpochRequest", context: "RequestContex
 
 
 async def _look_up(
-    topic: str, requested: "OffsetForLeaderEpochRequest.Topics.Partitions", context: "RequestContext"
+    topic: str, requested: OffsetForLeaderEpochRequest.Topics.Partitions, context: RequestContext
 ) -> dict[str, object]:
     index = requested.partition
     partition = context.services.partitions.get(topic, index)

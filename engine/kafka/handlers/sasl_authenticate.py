@@ -20,7 +20,7 @@ def _refused(code: ErrorCode, message: str) -> Mapping[str, object]:
     return {"error_code": code, "error_message": message, "auth_bytes": b"", "session_lifetime_ms": 0}
 
 
-async def handle(request: "SaslAuthenticateRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: SaslAuthenticateRequest, context: RequestContext) -> Mapping[str, object]:
     """Process the next SASL message. If authentication fails, the client gets an error and the connection is closed."""
     login = context.login
     if login is None:

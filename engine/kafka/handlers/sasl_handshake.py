@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import SaslHandshakeRequest
 
 
-async def handle(request: "SaslHandshakeRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: SaslHandshakeRequest, context: RequestContext) -> Mapping[str, object]:
     """Start SASL authentication. With version 0, the SASL messages that follow have no Kafka request header.
 
     An empty mechanism only requests the enabled mechanisms, so it is not reported as a failed login.

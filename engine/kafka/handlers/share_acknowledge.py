@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import ShareAcknowledgeRequest
 
 
-async def handle(request: "ShareAcknowledgeRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ShareAcknowledgeRequest, context: RequestContext) -> Mapping[str, object]:
     """Apply the acknowledgements and respond once they are stored."""
     refused = share_messages.refusal(request, context)
     if refused is not None:

@@ -21,7 +21,7 @@ RECORDS_DEFAULT = 500
 """The record limit for requests that specify none."""
 
 
-async def handle(request: "ShareFetchRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ShareFetchRequest, context: RequestContext) -> Mapping[str, object]:
     """Respond once records are available or `max_wait_ms` has passed."""
     refused = share_messages.refusal(request, context)
     if refused is not None:
@@ -62,7 +62,7 @@ async def handle(request: "ShareFetchRequest", context: RequestContext) -> Mappi
     return share_messages.body(response, context, _partition)
 
 
-def _partition(result: "SharePartitionResponse") -> dict[str, object]:
+def _partition(result: SharePartitionResponse) -> dict[str, object]:
     return {
         "acknowledge_error_code": result.acknowledge_error,
         "records": result.records,

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import ShareGroupDescribeRequest
 
 
-def _details(group: "ShareGroupDescription", context: RequestContext) -> dict[str, object]:
+def _details(group: ShareGroupDescription, context: RequestContext) -> dict[str, object]:
     return {
         "assignment_epoch": group.epoch,
         "assignor_name": SIMPLE,
@@ -33,7 +33,7 @@ def _details(group: "ShareGroupDescription", context: RequestContext) -> dict[st
     }
 
 
-async def handle(request: "ShareGroupDescribeRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ShareGroupDescribeRequest, context: RequestContext) -> Mapping[str, object]:
     describe = context.services.coordinator.describe_share_group
     return await group_descriptions.describe_groups(
         request, context, describe, lambda group: group.topics, lambda group: _details(group, context)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import ShareGroupHeartbeatRequest
 
 
-async def handle(request: "ShareGroupHeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: ShareGroupHeartbeatRequest, context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
     if not context.services.controller.state.features.has(SHARE_GROUPS):
         message = f"requires cluster version {FEATURES[SHARE_GROUPS]}: upgrade all brokers first"

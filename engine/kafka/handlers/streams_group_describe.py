@@ -23,7 +23,7 @@ ASSIGNOR = "sticky"
 DESCRIPTION_NOT_REQUESTED, DESCRIPTION_NOT_STORED = 0, 1
 
 
-def _member(description: "StreamsMemberDescription") -> dict[str, object]:
+def _member(description: StreamsMemberDescription) -> dict[str, object]:
     member = description.member
     endpoint = member.endpoint
     return {
@@ -42,7 +42,7 @@ def _member(description: "StreamsMemberDescription") -> dict[str, object]:
     }
 
 
-def _topology(topology: "Topology | None") -> dict[str, object] | None:
+def _topology(topology: Topology | None) -> dict[str, object] | None:
     if topology is None:
         return None
     parts = [
@@ -52,12 +52,12 @@ def _topology(topology: "Topology | None") -> dict[str, object] | None:
     return {"epoch": topology.epoch, "subtopologies": parts}
 
 
-def _topics(group: "StreamsGroupDescription") -> Iterable[str]:
+def _topics(group: StreamsGroupDescription) -> Iterable[str]:
     return group.topology.topics() if group.topology is not None else ()
 
 
-async def handle(request: "StreamsGroupDescribeRequest", context: RequestContext) -> Mapping[str, object]:
-    def details(group: "StreamsGroupDescription") -> dict[str, object]:
+async def handle(request: StreamsGroupDescribeRequest, context: RequestContext) -> Mapping[str, object]:
+    def details(group: StreamsGroupDescription) -> dict[str, object]:
         return {
             "assignment_epoch": group.target_epoch,
             "topology": _topology(group.topology),

@@ -24,7 +24,7 @@ OFFSETS_INTERVAL_MS = 60_000
 _NO_ASSIGNMENT = dict.fromkeys(("active_tasks", "standby_tasks", "warmup_tasks"))
 
 
-async def handle(request: "StreamsGroupHeartbeatRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: StreamsGroupHeartbeatRequest, context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
     features = context.services.controller.state.features
     if not features.has(STREAMS_GROUPS):
@@ -110,7 +110,7 @@ async def handle(request: "StreamsGroupHeartbeatRequest", context: RequestContex
     }
 
 
-def _by_topic(partitions: "Collection[TopicPartition]") -> list[dict[str, object]]:
+def _by_topic(partitions: Collection[TopicPartition]) -> list[dict[str, object]]:
     grouped: dict[str, list[int]] = {}
     for topic, number in sorted(partitions):
         grouped.setdefault(topic, []).append(number)

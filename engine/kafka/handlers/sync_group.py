@@ -17,7 +17,7 @@ PROTOCOL_FROM = 5
 """First version that requires the protocol type and name (KIP-559)."""
 
 
-async def handle(request: "SyncGroupRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: SyncGroupRequest, context: RequestContext) -> Mapping[str, object]:
     """Return the member's assignment once it is stored."""
     if context.api_version >= PROTOCOL_FROM and (
         request.protocol_type is None or request.protocol_name is None

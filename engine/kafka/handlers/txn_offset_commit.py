@@ -36,7 +36,7 @@ def for_client(code: ErrorCode, version: int) -> ErrorCode:
     return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS if code.retriable else code
 
 
-async def handle(request: "TxnOffsetCommitRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: TxnOffsetCommitRequest, context: RequestContext) -> Mapping[str, object]:
     """Add the offsets of existing partitions to the transaction, and respond once they are stored."""
     services, version = context.services, context.api_version
     offsets: dict[TopicPartition, OffsetToCommit] = {}
@@ -91,7 +91,7 @@ async def handle(request: "TxnOffsetCommitRequest", context: RequestContext) -> 
             on_queued=partial(context.allow_next, ApiKey.TXN_OFFSET_COMMIT),
         )
 
-    def error(topic_metadata: "TopicMetadata | None", index: int) -> ErrorCode:
+    def error(topic_metadata: TopicMetadata | None, index: int) -> ErrorCode:
         if topic_metadata is None:
             return ErrorCode.UNKNOWN_TOPIC_ID if by_id else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         topic_partition = TopicPartition(topic_metadata.name, index)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from engine.wire.request_types import UpdateFeaturesRequest
 
 
-async def handle(request: "UpdateFeaturesRequest", context: "RequestContext") -> Mapping[str, object]:
+async def handle(request: UpdateFeaturesRequest, context: RequestContext) -> Mapping[str, object]:
     """Confirm the requested levels, or reject the whole request if any differs from the finalized level."""
     finalized = finalized_features(context.services.controller.state.features)
     reasons = (_refusal(update, finalized) for update in request.feature_updates)
@@ -34,7 +34,7 @@ async def handle(request: "UpdateFeaturesRequest", context: "RequestContext") ->
     }
 
 
-def _refusal(update: "UpdateFeaturesRequest.FeatureUpdates", finalized: Mapping[str, int]) -> str | None:
+def _refusal(update: UpdateFeaturesRequest.FeatureUpdates, finalized: Mapping[str, int]) -> str | None:
     name, requested = update.feature, update.max_version_level
     if name not in FEATURES:
         return f"unknown feature {name!r}; supported: {', '.join(FEATURES)}"

@@ -21,7 +21,7 @@ TRANSACTION_VERSION_FROM = 2
 NO_COORDINATOR = -1
 
 
-async def handle(request: "WriteTxnMarkersRequest", context: RequestContext) -> Mapping[str, object]:
+async def handle(request: WriteTxnMarkersRequest, context: RequestContext) -> Mapping[str, object]:
     """Write the markers and respond once all are committed."""
     partitions = context.services.partitions
     codes: dict[tuple[int, str, int], ErrorCode] = {}
@@ -73,7 +73,7 @@ async def handle(request: "WriteTxnMarkersRequest", context: RequestContext) -> 
     }
 
 
-def _coordinator_epoch(partition: "Partition", producer_id: int, requested: int) -> int:
+def _coordinator_epoch(partition: Partition, producer_id: int, requested: int) -> int:
     """Return the requested coordinator epoch, capped at that of the producer's last marker.
 
     An older epoch is kept, so that it is rejected. A newer one is only the administrator's guess: it would

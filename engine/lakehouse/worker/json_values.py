@@ -128,7 +128,7 @@ class _Location(NamedTuple):
     """Whether a referring schema describes further properties of the same value."""
     is_root: bool = False
 
-    def child(self, name: str) -> "_Location":
+    def child(self, name: str) -> _Location:
         return _Location(f"{self.path}/{name}", self.document, self.nesting.child())
 
 

@@ -34,11 +34,11 @@ class Nesting:
         """Return whether this position is inside the type `name`, which would make that type recursive."""
         return name in self._types
 
-    def inside(self, name: Hashable) -> "Nesting":
+    def inside(self, name: Hashable) -> Nesting:
         """Return this position, marked as inside the type `name`."""
         return replace(self, _types=self._types | {name})
 
-    def child(self) -> "Nesting":
+    def child(self) -> Nesting:
         """Return the position of a nested field, item or branch, consuming one column."""
         if next(self._columns, None) is None:
             raise _TooWide

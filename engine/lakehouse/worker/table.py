@@ -131,7 +131,7 @@ class Progress(NamedTuple):
         return json.dumps(fields, separators=(",", ":"))
 
     @classmethod
-    def parse(cls, text: str) -> "Progress":
+    def parse(cls, text: str) -> Progress:
         fields = json.loads(text)
         offsets = {int(name): offset for name, offset in fields["offsets"].items()}
         origin = fields.get("origin", fields["topic_id"])
@@ -243,7 +243,7 @@ class TopicTable:
             offsets |= {index: max(offset, offsets.get(index, 0)) for index, offset in written.items()}
         return self._progress_at(offsets)
 
-    def dead_letters(self, name: str) -> "TopicTable":
+    def dead_letters(self, name: str) -> TopicTable:
         """Load or create the topic's dead-letter table."""
         return TopicTable(
             self._catalog,

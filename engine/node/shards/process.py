@@ -40,7 +40,7 @@ class ShardReady:
         return json.dumps([self.node_id, self.kafka, self.admin, self.pid])
 
     @classmethod
-    def decode(cls, line: bytes) -> "ShardReady":
+    def decode(cls, line: bytes) -> ShardReady:
         """Parse a readiness line. Raises ValueError or TypeError."""
         node_id, kafka, admin, pid = json.loads(line)
         return cls(node_id=int(node_id), kafka=tuple(kafka), admin=tuple(admin), pid=int(pid))
@@ -67,7 +67,7 @@ class ShardProcess:
     """Starts and restarts one shard. Loop thread only."""
 
     def __init__(
-        self, plan: ShardPlan, argv: Sequence[str], *, lock: int, changed: Callable[["ShardProcess"], None]
+        self, plan: ShardPlan, argv: Sequence[str], *, lock: int, changed: Callable[[ShardProcess], None]
     ) -> None:
         """`lock` is the data directory lock that the shard inherits. `changed` is called when it becomes ready."""
         self.index = plan.index

@@ -234,7 +234,7 @@ class Host:
             except TimeoutError:
                 continue
 
-    def _on_watcher_done(self, watch: "asyncio.Task[int]") -> None:
+    def _on_watcher_done(self, watch: asyncio.Task[int]) -> None:
         """Stop all shards if a watcher task failed, so that none runs unsupervised."""
         if not watch.cancelled() and watch.exception() is not None:
             logger.critical("internal error while watching a shard", exc_info=watch.exception())

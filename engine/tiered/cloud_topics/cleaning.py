@@ -54,7 +54,7 @@ class GarbageCollector:
         """Whether `clean` would do anything."""
         return self._listed is None or self._clock.monotonic() >= self._listed[0] + self._age_s()
 
-    async def clean(self, store: "ObjectStore") -> bool:
+    async def clean(self, store: ObjectStore) -> bool:
         """Delete unreferenced objects; return whether any objects remain. Raises `StoreError`."""
         if self._listed is not None and self._listed[1]:
             names = self._listed[1]

@@ -108,14 +108,14 @@ def restored(batch: bytearray, ref: Reference, header: BatchHeader) -> bytearray
     return batch
 
 
-def references_in(read: "LogRead") -> Iterator[Reference]:
+def references_in(read: LogRead) -> Iterator[Reference]:
     for header, batch in batches_in(read.checked()):
         location = reference(batch, header)
         if location is not None:
             yield location
 
 
-def stored_bytes(read: "LogRead") -> int:
+def stored_bytes(read: LogRead) -> int:
     """Return the size in object storage of the batches in `read`."""
     return sum(location.size for location in references_in(read))
 

@@ -37,12 +37,12 @@ TIMEOUT_S_MAX = 30.0
 class _Job(NamedTuple):
     """One batch of a produce request, to validate and possibly upload."""
 
-    partition: "Partition"
-    topic_batches: "list[tuple[int, memoryview | None]]"
+    partition: Partition
+    topic_batches: list[tuple[int, memoryview | None]]
     """The topic's (partition, batch) entries in the request; `at` is the index of this one."""
     at: int
-    checked: "CheckedBatch"
-    check: "Callable[[Decompressor], None] | None"
+    checked: CheckedBatch
+    check: Callable[[Decompressor], None] | None
     """The deferred validation, or None if the batch is already validated."""
 
 
@@ -60,18 +60,18 @@ class _Request:
 class CloudProduce:
     """The Produce hook of cloud topics; it runs after admission and schema id validation."""
 
-    def __init__(self, uploads: "BatchUploader") -> None:
+    def __init__(self, uploads: BatchUploader) -> None:
         self._uploads = uploads
         self._queues: dict[object, deque[_Request]] = {}
         """The requests not yet appended, by connection."""
 
     async def refusal(
-        self, topic: str, config: "TopicConfig", records: "Sequence[NewRecord]", worker: "BatchWorker"
+        self, topic: str, config: TopicConfig, records: Sequence[NewRecord], worker: BatchWorker
     ) -> RecordError | None:
         """Accept all records: this hook validates only Produce requests."""
         return None
 
-    def begin(self, call: "Call", request: "ProduceRequest", append: Callable[[], None]) -> bool:
+    def begin(self, call: Call, request: ProduceRequest, append: Callable[[], None]) -> bool:
         """Upload the request's cloud batches, then call `append`; return False if the request needs no processing."""
         entries = list(served(call, request))
         if call.connection not in self._queues and not any(entry[1].config.in_cloud for entry in entries):
@@ -97,7 +97,7 @@ class CloudProduce:
         return True
 
     async def _validate_and_upload(
-        self, call: "Call", request: "ProduceRequest", jobs: Sequence[_Job], waiting: _Request
+        self, call: Call, request: ProduceRequest, jobs: Sequence[_Job], waiting: _Request
     ) -> None:
         loop, worker = call.services.loop, call.services.partitions.worker
         began_s = loop.time()
@@ -123,7 +123,7 @@ class CloudProduce:
         stored = await self._uploads.store(job.partition.log.log_id, job.checked, timeout_s)
         job.topic_batches[job.at] = (index, stored)  # type: ignore[assignment]  # `append` takes both
 
-    def _append_ready(self, call: "Call") -> None:
+    def _append_ready(self, call: Call) -> None:
         """Append the requests at the head of the connection's queue."""
         queue = self._queues.get(call.connection)
         while queue and queue[0].is_ready:
@@ -139,7 +139,7 @@ class CloudProduce:
             self._queues.pop(call.connection, None)
 
 
-def _reject_replaced(jobs: Sequence[_Job], partitions: "PartitionManager") -> None:
+def _reject_replaced(jobs: Sequence[_Job], partitions: PartitionManager) -> None:
     """Reject batches whose partition was replaced after validation: a topic of the same name may not be a
     cloud topic.
     """
@@ -149,5 +149,5 @@ def _reject_replaced(jobs: Sequence[_Job], partitions: "PartitionManager") -> No
             job.topic_batches[job.at] = (index, unchecked(job.checked.records))  # type: ignore[assignment]  # `append` takes both
 
 
-def _run(check: "Callable[[Decompressor], None]", buffer: "DecompressionBuffer") -> None:
+def _run(check: Callable[[Decompressor], None], buffer: DecompressionBuffer) -> None:
     check(buffer.decompress)

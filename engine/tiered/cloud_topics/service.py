@@ -39,11 +39,11 @@ FSYNC_POLLS = 50
 FSYNC_POLL_S = 0.1
 
 
-def _age_s(config: "ClusterConfig") -> float:
+def _age_s(config: ClusterConfig) -> float:
     return config.integer("cloud_topics_short_term_gc_minimum_object_age") / 1000
 
 
-def upload_settings(config: "ClusterConfig") -> UploadSettings:
+def upload_settings(config: ClusterConfig) -> UploadSettings:
     return UploadSettings(
         interval_s=config.integer("cloud_topics_produce_upload_interval") / 1000,
         size_threshold=config.integer("cloud_topics_produce_batching_size_threshold"),
@@ -55,7 +55,7 @@ def upload_settings(config: "ClusterConfig") -> UploadSettings:
 class CloudTopics:
     """Connects the uploader and the garbage collector to the broker."""
 
-    def __init__(self, broker: "BrokerServices", services: "Services", bucket: "Bucket") -> None:
+    def __init__(self, broker: BrokerServices, services: Services, bucket: Bucket) -> None:
         config = broker.cluster_config
         self._controller = broker.controller
         self._partitions = broker.partitions
@@ -138,7 +138,7 @@ class CloudTopics:
         object_ids = [bytes.fromhex(response) for response in responses if response]
         return min(object_ids, default=NO_OBJECT) if len(object_ids) == len(responses) else None
 
-    async def _request_from(self, node_id: int, log_ids: "list[int]") -> str:
+    async def _request_from(self, node_id: int, log_ids: list[int]) -> str:
         if node_id == self._controller.node_id:
             return await self._handle_request(node_id, log_ids)
         try:
@@ -149,7 +149,7 @@ class CloudTopics:
             logger.info("broker %d did not report which cloud topic objects it needs: %s", node_id, error)
             return ""
 
-    async def _handle_request(self, _sender: int, log_ids: "list[int]") -> str:
+    async def _handle_request(self, _sender: int, log_ids: list[int]) -> str:
         """Return the hex id of the oldest object that these partitions need; empty if unknown."""
         oldest = self.uploader.oldest
         try:
@@ -164,7 +164,7 @@ class CloudTopics:
             return ""
         return oldest.hex()
 
-    async def _oldest_of(self, partition: "Partition") -> bytes | None:
+    async def _oldest_of(self, partition: Partition) -> bytes | None:
         if not await is_confirmed_leader(partition):
             return None
         log, oldest = partition.log, NO_OBJECT
@@ -186,5 +186,5 @@ class CloudTopics:
         return oldest
 
 
-def _oldest_in(read: "LogRead") -> bytes:
+def _oldest_in(read: LogRead) -> bytes:
     return min((ref.object_id for ref in references_in(read)), default=NO_OBJECT)

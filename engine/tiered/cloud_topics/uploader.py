@@ -68,7 +68,7 @@ class Uploader:
     def __init__(
         self,
         *,
-        store: "Callable[[], ObjectStore | None]",
+        store: Callable[[], ObjectStore | None],
         folder: Callable[[], str],
         settings: Callable[[], UploadSettings],
         clock: Clock,
@@ -161,7 +161,7 @@ class Uploader:
             task = self._tasks.spawn(self._upload_object(shared))
             task.add_done_callback(partial(self._on_upload_done, shared))
 
-    def _on_upload_done(self, shared: _SharedObject, task: "asyncio.Task[None]") -> None:
+    def _on_upload_done(self, shared: _SharedObject, task: asyncio.Task[None]) -> None:
         self.held_bytes -= shared.size
         for _, _, done in shared.batches:
             if not done.done():

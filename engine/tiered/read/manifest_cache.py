@@ -42,5 +42,5 @@ class Manifests:
         )  # a large manifest takes milliseconds
 
 
-def _failed(task: "asyncio.Task[PartitionManifest]") -> bool:
+def _failed(task: asyncio.Task[PartitionManifest]) -> bool:
     return task.done() and (task.cancelled() or task.exception() is not None)

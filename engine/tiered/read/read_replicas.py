@@ -33,7 +33,7 @@ class ReadReplicas:
     """The background task that maintains read replicas."""
 
     def __init__(
-        self, controller: "Controller", config: "ClusterConfig", bucket: "Callable[[str], ObjectStore]"
+        self, controller: Controller, config: ClusterConfig, bucket: Callable[[str], ObjectStore]
     ) -> None:
         """`bucket` returns the store for a bucket name or raises `TieredError`."""
         self._controller = controller

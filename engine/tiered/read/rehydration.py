@@ -58,10 +58,10 @@ class Rehydrator:
 
     def __init__(
         self,
-        controller: "Controller",
-        partitions: "PartitionManager",
-        reads: "ArchivedReads",
-        store: Callable[[], "ObjectStore"],
+        controller: Controller,
+        partitions: PartitionManager,
+        reads: ArchivedReads,
+        store: Callable[[], ObjectStore],
     ) -> None:
         self._controller = controller
         self._store = store
@@ -85,7 +85,7 @@ class Rehydrator:
                 self._tasks.spawn(self._rehydrate_or_back_off(partition))
             await asyncio.sleep(POLL_S)
 
-    async def _rehydrate_or_back_off(self, partition: "Partition") -> None:
+    async def _rehydrate_or_back_off(self, partition: Partition) -> None:
         try:
             async with self._slots:
                 await self._rehydrate(partition)
@@ -99,7 +99,7 @@ class Rehydrator:
         finally:
             self._running.remove(partition)
 
-    async def _rehydrate(self, partition: "Partition") -> None:
+    async def _rehydrate(self, partition: Partition) -> None:
         log = partition.log
         while partition in self._partitions.incomplete and log.end_offset < log.archived_offset:
             await self._reinstate_archive(partition)
@@ -118,7 +118,7 @@ class Rehydrator:
             )
             self._partitions.complete(partition)
 
-    async def _reinstate_archive(self, partition: "Partition") -> None:
+    async def _reinstate_archive(self, partition: Partition) -> None:
         """Record the archive from before an unsafe recovery. A log that was never served cannot differ from it."""
         topic = self._controller.topic_by_id.get(TopicId(partition.topic_id))
         if topic is None:
@@ -134,7 +134,7 @@ class Rehydrator:
             )
             await self._controller.execute(ArchivePartitions(changes=(change,)))
 
-    async def _download(self, partition: "Partition", start: int) -> list[bytearray]:
+    async def _download(self, partition: Partition, start: int) -> list[bytearray]:
         """Return the batches to append at `start`: empty ones for deleted records, or a lost object that may be skipped."""
         if start < partition.log.archive_start:  # an older copy of the log can end before a trim
             return restored_batches(b"", start, partition.log.archive_start)
@@ -154,7 +154,7 @@ class Rehydrator:
         assert read is not None  # only cloud topics return None, and they are not compacted
         return await asyncio.to_thread(_batches_to_append, read, start, partition.log.archived_offset)
 
-    async def _gap_at(self, partition: "Partition", offset: int) -> Gap | None:
+    async def _gap_at(self, partition: Partition, offset: int) -> Gap | None:
         """Return the gap that contains `offset`, if the bucket proves that there is one. Raises `TieredError`."""
         store, manifest = self._store(), await self._reads.manifest(partition)
         gaps = [gap for gap in await gaps_of(store, manifest) if gap.base_offset <= offset < gap.next_offset]
@@ -162,11 +162,11 @@ class Rehydrator:
         return gaps[0] if gaps and await newest_name(store, manifest.partition) else None
 
 
-def _batches_to_append(read: "ArchivedRead", start: int, limit: int) -> list[bytearray]:
+def _batches_to_append(read: ArchivedRead, start: int, limit: int) -> list[bytearray]:
     return restored_batches(read.committed(), start, min(read.batches.next_offset, limit))
 
 
-async def _wait_until_committed(partition: "Partition", offset: int) -> None:
+async def _wait_until_committed(partition: Partition, offset: int) -> None:
     done: asyncio.Future[ErrorCode] = asyncio.get_running_loop().create_future()
     partition.when_committed_while_leading(offset, partial(settle, done))
     code = await done

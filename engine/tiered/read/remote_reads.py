@@ -120,7 +120,7 @@ class ArchivedReads:
 
     def __init__(
         self,
-        locate_archive: "Callable[[Partition], ArchiveLocation | None]",
+        locate_archive: Callable[[Partition], ArchiveLocation | None],
         shared: SharedReader | None = None,
         own_bucket: Callable[[], str] = lambda: "",
     ) -> None:
@@ -148,7 +148,7 @@ class ArchivedReads:
         bytes_max: int,
         fetch: DelayedFetch,
         isolation: int = READ_COMMITTED,
-    ) -> "ArchivedRead | None":
+    ) -> ArchivedRead | None:
         """Return the records at `offset`, or start reading them and wake `fetch` later. Raises
         `PartitionError`.
 
@@ -176,7 +176,7 @@ class ArchivedReads:
 
     async def read(
         self, partition: Partition, offset: int, bytes_max: int, isolation: int = READ_COMMITTED
-    ) -> "ArchivedRead | None":
+    ) -> ArchivedRead | None:
         """Wait for the records at `offset`. Raises `PartitionError`."""
         result = await self._read_tracking_failure(partition, offset, bytes_max)
         return _readable(partition, offset, result, isolation)
@@ -375,7 +375,7 @@ class ArchivedReads:
             if batches.bytes or offset >= min(archived_upto(partition), partition.high_watermark):
                 return replace(result, batches=batches)
 
-    async def _read_placeholders(self, partition: Partition, offset: int, bytes_max: int) -> "ArchivedRead":
+    async def _read_placeholders(self, partition: Partition, offset: int, bytes_max: int) -> ArchivedRead:
         """Read the batches that the local log's placeholders reference."""
         if self._shared is None:
             raise StoreError("object storage is disabled")
@@ -388,7 +388,7 @@ class ArchivedReads:
         self.read_bytes += batches.bytes
         return ArchivedRead(batches=batches, is_recent=True)
 
-    async def _read(self, partition: Partition, offset: int, bytes_max: int) -> "ArchivedRead":
+    async def _read(self, partition: Partition, offset: int, bytes_max: int) -> ArchivedRead:
         log = partition.log
         if log.config.in_cloud and offset >= log.local_start_offset:
             try:
@@ -411,7 +411,7 @@ class ArchivedReads:
         self.read_bytes += result.batches.bytes
         return result
 
-    def stuck(self) -> "dict[Partition, StuckRead]":
+    def stuck(self) -> dict[Partition, StuckRead]:
         """Return the partitions with a recent failed read, unless it was trimmed or the topic deleted since."""
         now_s = asyncio.get_running_loop().time()
         self._stuck = {
@@ -427,9 +427,7 @@ class ArchivedReads:
         """Remove the partition from `stuck`, because its reader has moved on."""
         self._stuck.pop(partition, None)
 
-    async def _read_tracking_failure(
-        self, partition: Partition, offset: int, bytes_max: int
-    ) -> "ArchivedRead":
+    async def _read_tracking_failure(self, partition: Partition, offset: int, bytes_max: int) -> ArchivedRead:
         """Read, and record a failure for `stuck`. Raises `PartitionError`."""
         try:
             result = await self._with_limits(partition, lambda: self._read(partition, offset, bytes_max))
@@ -441,7 +439,7 @@ class ArchivedReads:
             del self._stuck[partition]
         return result
 
-    async def _with_limits(self, partition: Partition, work: "Callable[[], Awaitable[T]]") -> T:
+    async def _with_limits(self, partition: Partition, work: Callable[[], Awaitable[T]]) -> T:
         """Run `work` within the concurrency limit and timeout. Failures raise a retriable `PartitionError`."""
         try:
             async with asyncio.timeout(TIMEOUT_S), self._slots:

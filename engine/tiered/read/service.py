@@ -57,7 +57,7 @@ logger = logging.getLogger(__name__)
 class ReadService:
     """Owns the cache and the readers of each bucket."""
 
-    def __init__(self, broker: "BrokerServices", store: Callable[[], ObjectStore | None]) -> None:
+    def __init__(self, broker: BrokerServices, store: Callable[[], ObjectStore | None]) -> None:
         """`store` returns the cluster's own bucket as currently configured, or None if object storage is disabled."""
         self._controller = broker.controller
         self._partitions = broker.partitions
@@ -139,7 +139,7 @@ class ReadService:
             reader = self._readers[bucket] = BucketReader(name, Manifests(get), ArchiveReader(segments, get))
         return reader
 
-    def _locate_archive(self, partition: "Partition") -> ArchiveLocation | None:
+    def _locate_archive(self, partition: Partition) -> ArchiveLocation | None:
         name, index = partition.topic_partition
         topic = self._controller.topics.get(name)
         cluster = self._controller.cluster_uuid
@@ -167,7 +167,7 @@ class ReadService:
         loop = asyncio.get_running_loop()
         slots = asyncio.Semaphore(CONCURRENT_SYNCS)
 
-        async def follow(partition: "Partition", log: ReadReplicaLog) -> None:
+        async def follow(partition: Partition, log: ReadReplicaLog) -> None:
             async with slots:
                 try:
                     await self._sync_partition(partition, log)
@@ -219,7 +219,7 @@ class ReadService:
                 await asyncio.wait_for(self.reads.replica_opened.wait(), POLL_S)
             self.reads.replica_opened.clear()
 
-    async def _sync_partition(self, partition: "Partition", log: ReadReplicaLog) -> None:
+    async def _sync_partition(self, partition: Partition, log: ReadReplicaLog) -> None:
         topic = self._controller.topics.get(log.partition.topic)
         cluster = self._controller.cluster_uuid
         if topic is None or cluster is None:
@@ -290,7 +290,7 @@ async def _download(store: ObjectStore, key: str, start: int, length: int) -> As
         pending.cancel()
 
 
-def _cache_limits(config: "ClusterConfig", directory: str, shard_count: int) -> CacheLimits:
+def _cache_limits(config: ClusterConfig, directory: str, shard_count: int) -> CacheLimits:
     """Return one shard's share of the host's cache."""
     disk = os.statvfs(directory)
     share = disk.f_blocks * disk.f_frsize * config.integer("cloud_storage_cache_size_percent") // 100

@@ -24,7 +24,7 @@ class LostArchives:
     """Lists and resets partitions whose manifest is missing."""
 
     def __init__(
-        self, broker: "BrokerServices", health: "StorageHealth", open_store: "Callable[[], ObjectStore]"
+        self, broker: BrokerServices, health: StorageHealth, open_store: Callable[[], ObjectStore]
     ) -> None:
         """`open_store` raises `ChangeRefused` if the bucket is unavailable."""
         self._controller = broker.controller

@@ -56,7 +56,7 @@ BACKUPS_KEPT = 2
 logger = logging.getLogger(__name__)
 
 
-def backed_up_records(state: ClusterState) -> "Iterator[Record]":
+def backed_up_records(state: ClusterState) -> Iterator[Record]:
     """Yield the controller records to back up, omitting keys, tokens, URLs with credentials and this bucket's settings."""
     yield from state.features.snapshot()
     for record in (*state.config.snapshot(), *state.users.snapshot()):
@@ -83,7 +83,7 @@ def _is_secret(name: str, value: object) -> bool:
     )
 
 
-def _encoded(records: "Iterable[Record]") -> bytes:
+def _encoded(records: Iterable[Record]) -> bytes:
     encoded = map(CODEC.encode, records)
     return encode_state((key.decode(), value[0], value[1:].decode()) for key, value in encoded)
 
@@ -93,11 +93,11 @@ class BackupUploader:
 
     def __init__(
         self,
-        config: "ClusterConfig",
-        clock: "Clock",
-        controller: "Controller",
-        coordinator: "GroupCoordinator",
-        store: "Callable[[], ObjectStore | None]",
+        config: ClusterConfig,
+        clock: Clock,
+        controller: Controller,
+        coordinator: GroupCoordinator,
+        store: Callable[[], ObjectStore | None],
     ) -> None:
         self._config = config
         self._clock = clock
@@ -148,7 +148,7 @@ class BackupUploader:
             else:
                 BACKUP_FAILED.clear()
 
-    def _on_records(self, records: "Sequence[Record]") -> None:
+    def _on_records(self, records: Sequence[Record]) -> None:
         """Mark the backup stale. Routine uploads do not count, as a restore reads the manifests; trims and
         first uploads do.
         """
@@ -184,13 +184,13 @@ class BackupUploader:
                     "cannot enable tiered storage for the topic %s: %s", outcome.name, outcome.message
                 )
 
-    async def write(self, store: "ObjectStore") -> None:
+    async def write(self, store: ObjectStore) -> None:
         """Upload the backups that have changed. Raises `TieredError`."""
         if self._controller.leading:
             await self._write_state(store)
         await self._write_offsets(store)
 
-    async def _write_state(self, store: "ObjectStore") -> None:
+    async def _write_state(self, store: ObjectStore) -> None:
         cluster = self._controller.cluster_uuid
         keys = await self._list(store, f"{FOLDER}{cluster}/")
         existing = sorted(name for key in keys if (name := BackupName.parse(key)) is not None)
@@ -206,7 +206,7 @@ class BackupUploader:
         self._checksums["state"] = zlib.crc32(data)
         await store.delete(obsolete_keys(keys, BACKUPS_KEPT), timeout_s=TIMEOUT_S)
 
-    async def _write_offsets(self, store: "ObjectStore") -> None:
+    async def _write_offsets(self, store: ObjectStore) -> None:
         offsets = OffsetsName(str(self._controller.cluster_uuid), self._controller.node_id, 0)
         folder = offsets.key.rpartition("/")[0] + "/"
         if self._has_offsets is None:
@@ -236,7 +236,7 @@ class BackupUploader:
         return max(self._clock.wall_ms(), *(number + 1 for number in earlier), 0)
 
     @staticmethod
-    async def _list(store: "ObjectStore", folder: str) -> list[str]:
+    async def _list(store: ObjectStore, folder: str) -> list[str]:
         return [info.key async for page in store.list(folder, timeout_s=TIMEOUT_S) for info in page]
 
     async def _collect_offsets(self) -> OffsetsBackup:

@@ -74,7 +74,7 @@ class BackupName(NamedTuple):
         return f"{FOLDER}{self.cluster}/{self.number}/controller.snapshot"
 
     @classmethod
-    def parse(cls, key: str) -> "BackupName | None":
+    def parse(cls, key: str) -> BackupName | None:
         """Parse the key of a backup's manifest, or return None for any other key."""
         match = _MANIFEST.fullmatch(key)
         return None if match is None else cls(int(match[2]), match[1])
@@ -92,7 +92,7 @@ class OffsetsName(NamedTuple):
         return f"{FOLDER}{self.cluster}/offsets/{self.broker}/{self.number}.snapshot"
 
     @classmethod
-    def parse(cls, key: str) -> "OffsetsName | None":
+    def parse(cls, key: str) -> OffsetsName | None:
         """Parse the key of an offsets backup, or return None for any other key."""
         match = _OFFSETS.fullmatch(key)
         return None if match is None else cls(match[1], int(match[2]), int(match[3]))

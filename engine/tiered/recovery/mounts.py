@@ -75,7 +75,7 @@ APPEND_DRAIN_S = 2.0
 class MountService:
     """Accepts mount requests and advances them on the controller leader."""
 
-    def __init__(self, broker: "BrokerServices", open_store: "Callable[[], ObjectStore]") -> None:
+    def __init__(self, broker: BrokerServices, open_store: Callable[[], ObjectStore]) -> None:
         """`open_store` raises `ChangeRefused` if the bucket is unavailable."""
         self._controller = broker.controller
         self._partitions = broker.partitions
@@ -136,7 +136,7 @@ class MountService:
         return await self._begin(topics, leaves=False)
 
     async def _list_topics(
-        self, listing: "Callable[[ObjectStore], Awaitable[list[RemoteTopic]]]"
+        self, listing: Callable[[ObjectStore], Awaitable[list[RemoteTopic]]]
     ) -> Sequence[RemoteTopic]:
         store = self._open_store()
         try:
@@ -287,7 +287,7 @@ class MountService:
         if not is_dry_run():
             logger.info("mount %d is %s%s", mount.mount_id, state, f": {error}" if error else "")
 
-    async def _advance_unmount(self, store: "ObjectStore", mount: MountChanged) -> str:
+    async def _advance_unmount(self, store: ObjectStore, mount: MountChanged) -> str:
         """Advance an unmount by one step; return what it is waiting for."""
         if mount.state == CUT_OVER:
             for mounted in mount.topics:
@@ -361,7 +361,7 @@ class MountService:
             for closed_log in response
         }
 
-    async def _advance_mount(self, store: "ObjectStore", mount: MountChanged) -> str:
+    async def _advance_mount(self, store: ObjectStore, mount: MountChanged) -> str:
         """Advance a mount by one step; return what it is waiting for."""
         if mount.state == CUT_OVER:
             for mounted in mount.topics:
@@ -393,7 +393,7 @@ class MountService:
     def _owner(self, topic: MountedTopic) -> Owner:
         return Owner(self._controller.cluster_uuid, topic.topic_id, topic.name)
 
-    async def _new_topic(self, store: "ObjectStore", topic: MountedTopic) -> NewTopic:
+    async def _new_topic(self, store: ObjectStore, topic: MountedTopic) -> NewTopic:
         """Take over a topic's objects and describe it with its former configs, partitions and, if possible,
         replication factor.
         """

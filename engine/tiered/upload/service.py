@@ -44,7 +44,7 @@ BATCH_DELAY_S = 0.2
 REOPEN_S_MIN = 1.0
 
 
-def archiver_settings(config: "ClusterConfig") -> ArchiverSettings:
+def archiver_settings(config: ClusterConfig) -> ArchiverSettings:
     interval_s = optional_integer(config, "cloud_storage_segment_max_upload_interval_sec")
     return ArchiverSettings(
         segment_interval_s=interval_s,
@@ -64,7 +64,7 @@ def archiver_settings(config: "ClusterConfig") -> ArchiverSettings:
 class Bucket:
     """The object store that the cluster properties currently name."""
 
-    def __init__(self, config: "ClusterConfig") -> None:
+    def __init__(self, config: ClusterConfig) -> None:
         self._config = config
         self._settings: StoreSettings | None = None
         self._store: ObjectStore | None = None
@@ -106,7 +106,7 @@ class Bucket:
 class UploadService:
     """Runs the archiver and the purger on one shard."""
 
-    def __init__(self, broker: "BrokerServices", bucket: Bucket) -> None:
+    def __init__(self, broker: BrokerServices, bucket: Bucket) -> None:
         self._controller = broker.controller
         self._partitions = broker.partitions
         self._changes: list[ArchiveChange] = []
@@ -168,7 +168,7 @@ class UploadService:
                 errors[topic, index] = cluster
         return errors
 
-    def _metadata_of(self, partition: "Partition") -> tuple[TopicMetadata, PartitionMetadata] | None:
+    def _metadata_of(self, partition: Partition) -> tuple[TopicMetadata, PartitionMetadata] | None:
         name, index = partition.topic_partition
         topic = self._controller.topics.get(name)
         if topic is None or index >= len(topic.partitions):

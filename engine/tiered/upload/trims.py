@@ -23,12 +23,12 @@ MANIFEST_TIMEOUT_S = 20.0
 class Trims:
     """Records trims in the controller and waits for the manifest to follow."""
 
-    def __init__(self, controller: "Controller") -> None:
+    def __init__(self, controller: Controller) -> None:
         self._controller = controller
         self.upload: Callable[[int, int], Awaitable[None]] | None = None
         """Waits briefly for the manifest of that log id to start at that offset; None while object storage is off."""
 
-    async def record(self, partition: "Partition", offset: int) -> None:
+    async def record(self, partition: Partition, offset: int) -> None:
         """Record that the leader `partition` has deleted the records below `offset`. Raises `ControllerError`."""
         log, index = partition.log, partition.topic_partition.partition
         topic = self._controller.topic_by_id.get(TopicId(partition.topic_id))
@@ -48,9 +48,7 @@ class Trims:
             await self.upload(log.log_id, offset)
 
 
-async def is_trim_uploaded(
-    store: "ObjectStore", partition: "RemotePartition", archive: Archive | None
-) -> bool:
+async def is_trim_uploaded(store: ObjectStore, partition: RemotePartition, archive: Archive | None) -> bool:
     """Return whether the recorded manifest starts at the recorded start offset. Raises `TieredError`."""
     from engine.objectstore.names import ManifestName
     from engine.tiered.manifest import PartitionManifest

@@ -141,7 +141,7 @@ class JavaScript:
         limits: Limits,
         logs: Logs,
         clock: Callable[[], float],
-        calls: "Calls | None" = None,
+        calls: Calls | None = None,
         registry: Registry | None = None,
     ) -> None:
         """Evaluate the script. Raises `TransformError`.

@@ -68,7 +68,7 @@ class Python:
         limits: Limits,
         logs: Logs,
         clock: Callable[[], float],
-        calls: "Calls | None" = None,
+        calls: Calls | None = None,
     ) -> None:
         """Execute the file as a module. Raises `TransformError`.
 

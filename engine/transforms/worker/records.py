@@ -108,7 +108,7 @@ class RecordLoop:
         limits: Limits,
         logs: Logs,
         position: memoryview,
-        calls: "Calls | None" = None,
+        calls: Calls | None = None,
     ) -> None:
         """`position[0]` shows the broker the current record's offset, in case that record kills the process."""
         self._script = script

@@ -115,7 +115,7 @@ class ExportEvent(TypedDict):
     blocker: str | None
 
 
-def search(call: Call, params: SearchParams) -> Generator[SearchEvent | None, None, None]:
+def search(call: Call, params: SearchParams) -> Generator[SearchEvent | None]:
     """Search the topic, and stream the page of results as it fills."""
     decoder = Decoder.for_request(call.run, params)
     matcher = Matcher.for_request(params, decoder)
@@ -139,7 +139,7 @@ def search(call: Call, params: SearchParams) -> Generator[SearchEvent | None, No
         problems = [error.message for error in errors.values()]
         marked: set[Position] = set()
 
-        def report() -> Generator[SearchEvent | None, None, None]:
+        def report() -> Generator[SearchEvent | None]:
             rows = [match.row for match in page.matches]
             if params.uncommitted:
                 yield from _mark_transactions(
@@ -194,7 +194,7 @@ def _position(record: Summary) -> Position:
     return record["partition"], int(record["offset"])
 
 
-def _mark_transactions(reader: Reader, rows: Iterable[Summary]) -> Generator[None, None, None]:
+def _mark_transactions(reader: Reader, rows: Iterable[Summary]) -> Generator[None]:
     """Set `aborted` or `open` in the rows that are not committed. Raises RpkError, so that none is sent unmarked."""
     by_position = {_position(each): each for each in rows}
     states = yield from reader.transaction_states(by_position)
@@ -202,7 +202,7 @@ def _mark_transactions(reader: Reader, rows: Iterable[Summary]) -> Generator[Non
         by_position[position][state] = True
 
 
-def tail(call: Call, params: TailParams) -> Generator[TailEvent | None, None, None]:
+def tail(call: Call, params: TailParams) -> Generator[TailEvent | None]:
     """Stream new records. Each event has the cursor at which a later tail resumes, also in a recreated topic."""
     decoder = Decoder.for_request(call.run, params)
     matcher = Matcher.for_request(params, decoder)
@@ -267,7 +267,7 @@ def get_record(call: Call, params: RecordParams) -> OpenRecord:
         return {**result, "topic_id": reader.topic_id}
 
 
-def export(call: Call, params: ExportParams) -> Generator[ExportEvent | None, None, None]:
+def export(call: Call, params: ExportParams) -> Generator[ExportEvent | None]:
     """Stream a file of whole records. Those of each partition are in offset order."""
     decoder = Decoder.for_request(call.run, params)
     matcher = Matcher.for_request(params, decoder)

@@ -125,7 +125,7 @@ class Decoder:
             self._display.check(name)
 
     @classmethod
-    def for_request(cls, run: Run, params: RecordsParams) -> "Decoder":
+    def for_request(cls, run: Run, params: RecordsParams) -> Decoder:
         schemas = TopicSchemas(TopicContexts(run))[params.topic]
         return cls(schemas, enabled=params.decode, key=params.key_decoder, value=params.value_decoder)
 

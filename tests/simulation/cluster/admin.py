@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 class Admin:
     """Each method returns whether the request was acknowledged. One that was not may still take effect."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         self._world = world
 
     async def request(

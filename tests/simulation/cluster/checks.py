@@ -48,7 +48,7 @@ def committed(history: History, partition: Partition) -> list[Entry]:
 class Checks:
     """The safety checks of one run. Each method raises `Violation`."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         self._world = world
         self._groups: dict[tuple[int, int], set[Group]] = defaultdict(set)
         """The groups that each log id has had on each node, including those of ended processes."""

@@ -39,7 +39,7 @@ class HostDisk(SimulatedDisk):
     def free(self) -> None:
         self.space = self.space or FREE_BYTES
 
-    def after_power_cut(self, *, lose_all: bool) -> "HostDisk":
+    def after_power_cut(self, *, lose_all: bool) -> HostDisk:
         """Return the disk after a power cut. A rename that was not synced happened either entirely or not at all."""
         paths = {file: path for path, file in self.tree.items()}
         for old, file in list(self.synced_tree.items()):
@@ -57,7 +57,7 @@ class HostDisk(SimulatedDisk):
                     self.tree[new] = self.synced_tree[new]
         return HostDisk(self.crash(lose_all=lose_all))
 
-    def after_kill(self) -> "HostDisk":
+    def after_kill(self) -> HostDisk:
         """Return the disk for the next process; what was not synced stays in the page cache.
 
         A full disk is freed, because a broker needs space to start. The segments' write-back may fail meanwhile.
@@ -70,14 +70,14 @@ class HostDisk(SimulatedDisk):
         self.off = True
         return after
 
-    def snapshot(self) -> "HostDisk":
+    def snapshot(self) -> HostDisk:
         """Return a copy of the files as they are now; this disk stays in use."""
         was_off = self.off
         copy = HostDisk(self.crash(kill_only=True))
         self.off = was_off
         return copy
 
-    def copy_of_files(self) -> "HostDisk":
+    def copy_of_files(self) -> HostDisk:
         """Return a `snapshot` whose files have new creation times, as after `cp -a`."""
         copy = self.snapshot()
         for _, file in sorted(copy.tree.items()):

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 class DiskErrors(FaultyDisk):
     """The disk as one process sees it. A fault ends with the process; the pages that it dropped stay lost."""
 
-    def __init__(self, shard: "Shard") -> None:
+    def __init__(self, shard: Shard) -> None:
         super().__init__(shard.disk)
         self._shard = shard
         self.has_failed = False

@@ -27,7 +27,7 @@ BACKUP_AGE_HOURS = 24
 class Faults:
     """Injects any fault that it is asked for; the caller keeps to the documented limits."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         self._world = world
         self.backups: dict[Shard, tuple[int, HostDisk]] = {}
         """Copies of data directories, each with its age."""

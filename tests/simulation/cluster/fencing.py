@@ -22,7 +22,7 @@ SLOW_LEADER_MS = 400
 class FenceChecks:
     """Fails the run if a fence is missing, or outlasts its cause."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         self._world = world
         self.ever_fenced: set[int] = set()
         self._since: dict[tuple, float] = {}

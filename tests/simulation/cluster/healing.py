@@ -23,7 +23,7 @@ EXPIRY_S = 3.0
 """Long enough to roll a segment, compact it, and remove its tombstones."""
 
 
-async def heal_and_check(world: "World", requests: Collection[asyncio.Task] = ()) -> None:
+async def heal_and_check(world: World, requests: Collection[asyncio.Task] = ()) -> None:
     """End all temporary faults, wait for the `requests` in flight, and run the final checks."""
     world.trace("healing")
     world.faults.heal_network()
@@ -68,7 +68,7 @@ async def heal_and_check(world: "World", requests: Collection[asyncio.Task] = ()
     )
 
 
-def _have_disks_recovered(world: "World") -> bool:
+def _have_disks_recovered(world: World) -> bool:
     """Return whether no log is suspended or failed because of an injected error. `repair` handles removed files."""
     return not any(
         log.error is not None and log not in shard.storage.watch.missing
@@ -78,13 +78,13 @@ def _have_disks_recovered(world: "World") -> bool:
     )
 
 
-def _is_metadata_refilled(world: "World") -> bool:
+def _is_metadata_refilled(world: World) -> bool:
     """Return whether every remaining shard that lost its controller log has a complete one again."""
     world.faults.forget_refilled()
     return world.faults.lost_metadata <= world.gone()
 
 
-def _has_controller(world: "World") -> bool:
+def _has_controller(world: World) -> bool:
     """Return whether all brokers have applied the whole log of one controller leader, with the same result."""
     clusters = [shard.cluster for shard in world.ready()]
     leaders = [cluster for cluster in clusters if cluster.controller.leading]
@@ -96,7 +96,7 @@ def _has_controller(world: "World") -> bool:
     )
 
 
-def _are_all_members(world: "World") -> bool:
+def _are_all_members(world: World) -> bool:
     """Return whether every remaining shard is registered, and a member of the controller's group."""
     nodes = {shard.node for shard in world.shards} - world.gone()
     groups = [shard.cluster.log.partition.group for shard in world.ready()]
@@ -112,7 +112,7 @@ class _Ended(Exception):
 class FinalChecks:
     """The checks of one partition. The balancers may move its replicas and its leadership meanwhile."""
 
-    def __init__(self, world: "World", history: History) -> None:
+    def __init__(self, world: World, history: History) -> None:
         self._world = world
         self._history = history
 

@@ -19,7 +19,7 @@ TOPIC = "t"
 class History:
     """The history of one log id. A recreated partition has a new one."""
 
-    def __init__(self, world: "World", metadata: PartitionMetadata) -> None:
+    def __init__(self, world: World, metadata: PartitionMetadata) -> None:
         self._world = world
         self.index, self.log_id = metadata.index, metadata.log_id
         self.metadata = metadata

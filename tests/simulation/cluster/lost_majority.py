@@ -19,7 +19,7 @@ NOTICE_S = 10.0
 """The time until the operator acts, in which the survivors notice who is down."""
 
 
-def has_all_metadata(world: "World", shard: Shard) -> bool:
+def has_all_metadata(world: World, shard: Shard) -> bool:
     """Return whether the shard serves, and has applied every committed record. The checks allow no rollback."""
     return (
         shard in world.ready()
@@ -28,7 +28,7 @@ def has_all_metadata(world: "World", shard: Shard) -> bool:
     )
 
 
-async def recover(world: "World", shard: Shard) -> None:
+async def recover(world: World, shard: Shard) -> None:
     """Connect and start the survivors, and run the command on `shard`, which has been running all along."""
     world.faults.heal_network()
     for each in world.shards:
@@ -80,6 +80,6 @@ async def recover(world: "World", shard: Shard) -> None:
         )
 
 
-def _has_intact_survivors(world: "World", history: History) -> bool:
+def _has_intact_survivors(world: World, history: History) -> bool:
     """Return whether this command suffices. Survivors with lost logs must be named too, which `repairs` does."""
     return bool(history.holders()) and history.impaired() <= world.gone()

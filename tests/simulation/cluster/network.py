@@ -33,7 +33,7 @@ class Hub:
         self._delay_max_s = delay_max_s
         self._last_arrival: dict[tuple[int, int], float] = {}
 
-    def listen(self, endpoint: "Endpoint") -> None:
+    def listen(self, endpoint: Endpoint) -> None:
         self.endpoints[endpoint.node] = endpoint
 
     def disconnect(self, node: int, *, resets: bool) -> None:
@@ -51,7 +51,7 @@ class Hub:
     def delay_s(self) -> float:
         return 0.0005 + self._random() * self._delay_max_s
 
-    def transmit(self, sender: "Endpoint", receiver: "Endpoint", handler: Callable, *args: object) -> None:
+    def transmit(self, sender: Endpoint, receiver: Endpoint, handler: Callable, *args: object) -> None:
         link = sender.node, receiver.node
         if not sender.process.alive or link in self.cuts or (self.loss and self._random() < self.loss):
             return
@@ -93,11 +93,11 @@ class Endpoint:
     def _after(self, seconds: float, callback: Callable, *args: object) -> None:
         self._hub.loop.call_later(seconds, callback, *args, context=self.process.context)
 
-    def _listener(self, node: int) -> "Endpoint | None":
+    def _listener(self, node: int) -> Endpoint | None:
         is_routed = node in self._peers and (self.node, node) not in self._hub.cuts
         return self._hub.endpoints.get(node) if is_routed else None
 
-    def _check(self, node: int, peer: "Endpoint") -> None:
+    def _check(self, node: int, peer: Endpoint) -> None:
         self._watched.discard(node)
         if self._connections.get(node) is peer and self._listener(node) is not peer:
             del self._connections[node]
@@ -248,7 +248,7 @@ class Endpoint:
         return result
 
     async def _serve(
-        self, caller: "Endpoint", method: int, request: memoryview, response: asyncio.Future
+        self, caller: Endpoint, method: int, request: memoryview, response: asyncio.Future
     ) -> None:
         try:
             if method not in self._handlers:

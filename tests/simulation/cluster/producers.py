@@ -52,7 +52,7 @@ def append(partition: Partition, batch: Batch, now_ms: int, acks: int = ACKS_ALL
 class Producers:
     """All producers of one partition."""
 
-    def __init__(self, world: "World", history: "History") -> None:
+    def __init__(self, world: World, history: History) -> None:
         self._history = history
         self._world = world
         self._random = random.Random(world.random.getrandbits(32))
@@ -144,7 +144,7 @@ class Producers:
         shard.process.run(world.loop.call_soon, self._handle, shard, batch, acks, respond)
         return await response
 
-    def _handle(self, shard: "Shard", batch: Batch, acks: int, respond) -> None:
+    def _handle(self, shard: Shard, batch: Batch, acks: int, respond) -> None:
         world, partition, process = self._world, self._history.replica(shard), shard.process
         if partition is None or not partition.leads or self._history.has_ended:
             respond(ErrorCode.NOT_LEADER_OR_FOLLOWER)

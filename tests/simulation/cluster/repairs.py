@@ -14,7 +14,7 @@ WAIT_ROUNDS = 8
 """How long the cluster gets to recover by itself."""
 
 
-async def repair(world: "World") -> None:
+async def repair(world: World) -> None:
     """Act as the operator of a healed cluster, until cancelled."""
     leaderless: Counter[History] = Counter()
     while True:
@@ -30,18 +30,18 @@ async def repair(world: "World") -> None:
         await asyncio.sleep(ROUND_S)
 
 
-def is_blocked(world: "World", history: History) -> bool:
+def is_blocked(world: World, history: History) -> bool:
     """Return whether the partition is moving to a broker that is permanently lost."""
     return bool(history.metadata.previous and world.gone() & set(history.metadata.replicas))
 
 
-def _stays_degraded(world: "World", history: History) -> bool:
+def _stays_degraded(world: World, history: History) -> bool:
     """Return whether a replica is on a lost broker that is not decommissioned. The balancer waits 15 minutes for it."""
     lost = world.gone() & world.brokers.keys() & set(history.metadata.replicas)
     return any(not world.brokers[node].draining for node in lost)
 
 
-async def _release_brokers(world: "World") -> None:
+async def _release_brokers(world: World) -> None:
     """End maintenance, and the decommissions that cannot finish."""
     for node, broker in world.brokers.items():
         if broker.maintenance:
@@ -58,7 +58,7 @@ async def _release_brokers(world: "World") -> None:
             await world.admin.set_decommission(node, enabled=False)
 
 
-async def _recover(world: "World", history: History) -> None:
+async def _recover(world: World, history: History) -> None:
     # Files that disappeared under a running broker are replaced only while another broker leads.
     if history.lost_while_running.keys() - world.gone():
         for node in list(history.lost_while_running):

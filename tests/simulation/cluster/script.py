@@ -30,7 +30,7 @@ def schedule(*, seeds: Iterable[int] = range(3), **settings: object) -> Callable
     `settings` are fields of `Settings`. The balancers move nothing unless `properties` is given.
     """
 
-    def decorate(body: Callable[["Script"], Awaitable[None]]) -> Callable[[], None]:
+    def decorate(body: Callable[[Script], Awaitable[None]]) -> Callable[[], None]:
         def test() -> None:
             for seed in seeds:
                 run_script(body, seed, **settings)
@@ -40,7 +40,7 @@ def schedule(*, seeds: Iterable[int] = range(3), **settings: object) -> Callable
     return decorate
 
 
-def run_script(body: Callable[["Script"], Awaitable[None]], seed: int = 0, **settings: object) -> World:
+def run_script(body: Callable[[Script], Awaitable[None]], seed: int = 0, **settings: object) -> World:
     """Run one schedule and the final checks; for parametrized tests."""
     world = World(seed, Settings(**{"properties": NO_BALANCERS, **settings}), traced=True)
 

@@ -81,7 +81,7 @@ class _Flusher(LoopFlusher):
 class _ObservedPartitions(LocalPartitions):
     """Reports the opening of an unreplicated partition, which leads without an election."""
 
-    def __init__(self, world: "World", manager, *arguments) -> None:
+    def __init__(self, world: World, manager, *arguments) -> None:
         super().__init__(manager, *arguments)
         self._world = world
         self._led = manager.leader_of_log
@@ -104,7 +104,7 @@ class _OtherGroup:
 class Shard:
     """A node id and a data directory, which outlive the processes that run on them."""
 
-    def __init__(self, world: "World", node: int, host: int, index: int) -> None:
+    def __init__(self, world: World, node: int, host: int, index: int) -> None:
         self.world = world
         self.node = node
         self.host = host

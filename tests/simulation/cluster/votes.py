@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 class Votes:
     """The durable term and vote of each of a shard's groups, between two of its processes."""
 
-    def __init__(self, shard: "Shard") -> None:
+    def __init__(self, shard: Shard) -> None:
         self._shard = shard
         self._durable: dict[int, tuple[int, int | None]] = {}
 

@@ -62,7 +62,7 @@ class _Clock(VirtualClock):
 class _BrokerLog(logging.Handler):
     """Traces the brokers' logs, and fails the run on an unexpected exception that a broker only logs."""
 
-    def __init__(self, world: "World") -> None:
+    def __init__(self, world: World) -> None:
         super().__init__()
         self._world = world
 

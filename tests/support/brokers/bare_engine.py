@@ -96,7 +96,7 @@ class BareEngine:
         self.shared: NetShared
         self.port = 0
 
-    async def start(self) -> "BareEngine":
+    async def start(self) -> BareEngine:
         loop = asyncio.get_running_loop()
         clock = SystemClock()
         self.storage = await Storage.open(self.directory, config=small_wal_config(), clock=clock, loop=loop)

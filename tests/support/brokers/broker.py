@@ -150,7 +150,7 @@ class BrokerProcess:
         assert self.process is not None
         return self.process.pid
 
-    def start(self, timeout_seconds: float = START_SECONDS_MAX) -> "BrokerProcess":
+    def start(self, timeout_seconds: float = START_SECONDS_MAX) -> BrokerProcess:
         """Start the broker and wait until it logs that it is ready. Raises BrokerFailed with the log's tail."""
         self.spawn()
         try:
@@ -245,7 +245,7 @@ class BrokerProcess:
                 return int(line.split()[1]) * 1024
         raise BrokerFailed("the broker is gone")
 
-    def __enter__(self) -> "BrokerProcess":
+    def __enter__(self) -> BrokerProcess:
         return self.start()
 
     def __exit__(self, *_: object) -> None:

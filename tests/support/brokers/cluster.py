@@ -18,7 +18,7 @@ from tests.support.waiting import wait_until
 SHARD_PORT_STRIDE = 10_000
 
 
-def create_topic(cluster: "ClusterProcesses", name: str, partitions: int, config: Mapping[str, str]) -> None:
+def create_topic(cluster: ClusterProcesses, name: str, partitions: int, config: Mapping[str, str]) -> None:
     """Create a topic with three replicas, retrying because the controller leader may change on a loaded host."""
     admin = AdminClient({"bootstrap.servers": cluster.bootstrap})
 
@@ -103,14 +103,14 @@ class ClusterProcesses:
         document["redpanda"]["advertised_rpc_api"] = self._listener(broker)
         broker.config_path.write_text(yaml.safe_dump(document))
 
-    def start(self) -> "ClusterProcesses":
+    def start(self) -> ClusterProcesses:
         """Start all initial brokers at once and wait until each is ready."""
         with ThreadPoolExecutor(len(self.brokers)) as pool:
             for started in [pool.submit(broker.start) for broker in self.brokers]:
                 started.result()
         return self
 
-    def __enter__(self) -> "ClusterProcesses":
+    def __enter__(self) -> ClusterProcesses:
         return self.start()
 
     def __exit__(self, *_error: object) -> None:

@@ -29,7 +29,7 @@ class DelayingRelay:
         self._listening = threading.Event()
         self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()), daemon=True)
 
-    def __enter__(self) -> "DelayingRelay":
+    def __enter__(self) -> DelayingRelay:
         self._thread.start()
         assert self._listening.wait(WAIT_SECONDS_MAX), "the relay did not start"
         self.bootstrap = f"{self._host}:{self._own_port}"

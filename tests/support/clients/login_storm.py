@@ -75,7 +75,7 @@ def login_storm(
 
 def _login(
     plain: socket.socket, context: ssl.SSLContext, sockets: ExitStack, user: str, password: str
-) -> Generator[None, None, None]:
+) -> Generator[None]:
     """Authenticate one client, and yield whenever it waits for the broker."""
     plain.getpeername()  # raises if the connection failed
     sock = sockets.enter_context(context.wrap_socket(plain, do_handshake_on_connect=False))

@@ -18,7 +18,7 @@ class Connection:
         self.port = int(port)
         self.client_id = client_id
 
-    async def open(self) -> "Connection":
+    async def open(self) -> Connection:
         self.reader, self.writer = await asyncio.open_connection(self.host, self.port)
         return self
 

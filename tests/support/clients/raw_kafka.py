@@ -41,7 +41,7 @@ class RawKafka:
             self.socket.close()
             self.socket = None
 
-    def __enter__(self) -> "RawKafka":
+    def __enter__(self) -> RawKafka:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -213,7 +213,7 @@ class ApacheKafka:
             *arguments,
         ]
 
-    def start(self, timeout_seconds: float = 90) -> "ApacheKafka":
+    def start(self, timeout_seconds: float = 90) -> ApacheKafka:
         """Start the broker, formatting its storage on first use, and wait until it accepts connections."""
         if not (self.directory / "data" / "meta.properties").exists():
             command = self._java(
@@ -255,7 +255,7 @@ class ApacheKafka:
                 os.killpg(self.process.pid, signal.SIGKILL)
             self.process.wait(20)
 
-    def __enter__(self) -> "ApacheKafka":
+    def __enter__(self) -> ApacheKafka:
         return self.start()
 
     def __exit__(self, *_: object) -> None:

@@ -59,7 +59,7 @@ class Realm:
         self.run("kadmin.local", "-q", f"ktadd -k {path} {principal}")
         return path
 
-    def start(self) -> "Realm":
+    def start(self) -> Realm:
         self.run("kdb5_util", "create", "-s", "-P", "master", "-r", REALM)
         self.process = subprocess.Popen(
             ["krb5kdc", "-n"], env=self.environment, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
@@ -83,7 +83,7 @@ class Realm:
             self.process.terminate()
             self.process.wait(20)
 
-    def __enter__(self) -> "Realm":
+    def __enter__(self) -> Realm:
         return self.start()
 
     def __exit__(self, *_: object) -> None:

@@ -136,7 +136,7 @@ class Spark:
                 return response["rows"]
         raise RuntimeError(f"Spark ended:\n{self._log.read_text(errors='replace')[-4000:]}")
 
-    def __enter__(self) -> "Spark":
+    def __enter__(self) -> Spark:
         return self
 
     def __exit__(self, *_: object) -> None:

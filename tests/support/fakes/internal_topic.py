@@ -79,7 +79,7 @@ class FakeTopic:
     def on_leadership(self, listener: Callable[[int], None]) -> None:
         self.listeners.append(listener)
 
-    def seen_by_another_broker(self) -> "FakeTopic":
+    def seen_by_another_broker(self) -> FakeTopic:
         """Return another broker's view of the same logs, in which it leads no partition yet."""
         other = FakeTopic(exists=True)
         other.logs, other.led_elsewhere = self.logs, True

@@ -84,7 +84,7 @@ class Clone:
 
     def run(
         self, script: str, *, check: bool = True, timeout_s: float = 900
-    ) -> "subprocess.CompletedProcess[str]":
+    ) -> subprocess.CompletedProcess[str]:
         """Run `command` and wait for it to exit."""
         done = subprocess.run(
             self.command(script), capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL, timeout=timeout_s,

@@ -95,7 +95,7 @@ class Guest:
         self._send("systemctl reboot")
         self.wait_booted()
 
-    def run(self, script: str, *, check: bool = True) -> "subprocess.CompletedProcess[str]":
+    def run(self, script: str, *, check: bool = True) -> subprocess.CompletedProcess[str]:
         """Run a script as root with `sh -e`."""
         self._send(script)
         status, *streams = self._read_line().split(":")

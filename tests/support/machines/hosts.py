@@ -70,7 +70,7 @@ class Namespace:
 class Host:
     """One host: an address, a data directory, a redpanda.yaml written by `rpk redpanda config bootstrap`."""
 
-    def __init__(self, lan: "Lan", number: int, directory: Path) -> None:
+    def __init__(self, lan: Lan, number: int, directory: Path) -> None:
         self.lan = lan
         self.number = number
         self.address = f"10.77.0.{number}"
@@ -87,9 +87,7 @@ class Host:
         self.broker = BrokerProcess(directory, prefix=self._namespace.prefix, address=self.address)
         self.config = self.broker.config_path
 
-    def rpk(
-        self, *argv: str, expected: int | None = 0, stdin: str = ""
-    ) -> "subprocess.CompletedProcess[str]":
+    def rpk(self, *argv: str, expected: int | None = 0, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Run rpk on this host."""
         environment = {
             key: value
@@ -109,7 +107,7 @@ class Host:
         assert expected is None or run.returncode == expected, (argv, run.stdout, run.stderr)
         return run
 
-    def configure(self, seed_hosts: "Sequence[Host]", *more: str) -> None:
+    def configure(self, seed_hosts: Sequence[Host], *more: str) -> None:
         """Rewrite redpanda.yaml with `rpk redpanda config bootstrap`, passing `more` as extra flags."""
         self.config.unlink(missing_ok=True)
         seeds = ("--ips", ",".join(host.address for host in seed_hosts)) if seed_hosts else ()
@@ -139,11 +137,11 @@ class Host:
         self.config.write_text(self.config.read_text().replace(f"{before}\n", f"{self.address}\n"))
         self.broker.address = self.address
 
-    def block_traffic_to(self, other: "Host") -> None:
+    def block_traffic_to(self, other: Host) -> None:
         """Drop everything this host sends to `other`."""
         self._namespace.ip("route", "add", "blackhole", f"{other.address}/32")
 
-    def unblock_traffic_to(self, other: "Host") -> None:
+    def unblock_traffic_to(self, other: Host) -> None:
         """Restore traffic to `other` after `block_traffic_to`."""
         self._namespace.ip("route", "delete", "blackhole", f"{other.address}/32")
 

@@ -104,7 +104,7 @@ class Overlay:
 class Server:
     """A server container that runs until `close`."""
 
-    def __init__(self, lan: "Servers", number: int, suite: str, has: Host = Host.PLAIN) -> None:
+    def __init__(self, lan: Servers, number: int, suite: str, has: Host = Host.PLAIN) -> None:
         self.traits = has
         self.address = f"{PRIVATE}.{number}"
         is_public = lan.is_cloud or Host.PUBLIC_INTERFACE in has
@@ -434,7 +434,7 @@ class Administrator:
         if Desk.HTTPS_PROXY in has:
             self.environment["https_proxy"] = lan.start_proxy()
 
-    def start(self, *argv: str) -> "subprocess.Popen[str]":
+    def start(self, *argv: str) -> subprocess.Popen[str]:
         """Start rpk in a process group of its own."""
         return subprocess.Popen(
             [*self._line, *argv], env=self.environment, cwd=self.home, text=True, start_new_session=True,
@@ -472,13 +472,13 @@ class Administrator:
         assert (process.returncode != 0) == must_fail, f"{argv}\n{shown.decode()}"
         return shown.decode()
 
-    def rpk(self, *argv: str, check: bool = True, stdin: str = "") -> "subprocess.CompletedProcess[str]":
+    def rpk(self, *argv: str, check: bool = True, stdin: str = "") -> subprocess.CompletedProcess[str]:
         """Run rpk and wait for it to exit."""
         process = self.start(*argv)
         out, error = process.communicate(stdin, timeout=600)
         assert not check or process.returncode == 0, (argv, out, error)
         return subprocess.CompletedProcess(argv, process.returncode, out, error)
 
-    def bootstrap(self, *argv: str) -> "subprocess.CompletedProcess[str]":
+    def bootstrap(self, *argv: str) -> subprocess.CompletedProcess[str]:
         """`rpk cluster bootstrap` of the first three servers."""
         return self.rpk("cluster", "bootstrap", "--hosts", self.hosts, *self.ssh, *argv)

@@ -37,7 +37,7 @@ class Workstation(Administrator):
             "no_proxy": ",".join([os.environ.get("no_proxy", ""), *(each.address for each in lan.servers)]),
         }
 
-    def deploy(self, *assignments: str) -> "subprocess.Popen[str]":
+    def deploy(self, *assignments: str) -> subprocess.Popen[str]:
         """Start `make deploy` in a process group of its own. Ctrl-C reaches it even from a background job."""
         defaults = (f"PYTHON={sys.executable}", f"HOSTS={self.hosts}", f"ARGS={' '.join(self.ssh)}")
         return subprocess.Popen(

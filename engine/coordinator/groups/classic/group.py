@@ -281,7 +281,7 @@ class Group:
         )
 
     @classmethod
-    def from_stored(cls, group_id: str, stored: StoredGroup) -> "Group":
+    def from_stored(cls, group_id: str, stored: StoredGroup) -> Group:
         """Restore a group from its stored form."""
         group = cls(group_id, stored.state_timestamp_ms)
         group.generation = stored.generation

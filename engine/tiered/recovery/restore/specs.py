@@ -36,7 +36,7 @@ class TopicSpec(NamedTuple):
         )
 
     @classmethod
-    def decode(cls, spec: str) -> "TopicSpec":
+    def decode(cls, spec: str) -> TopicSpec:
         partitions, factor, configs, origin, archives, failure = json.loads(spec)
         return cls(
             partitions,

@@ -55,7 +55,7 @@ class HandlerBroker:
         self.directory = directory
         self.permissions = UNRESTRICTED
 
-    async def start(self) -> "HandlerBroker":
+    async def start(self) -> HandlerBroker:
         loop = asyncio.get_running_loop()
         clock = SystemClock()
         self.storage = await Storage.open(

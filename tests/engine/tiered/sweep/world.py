@@ -112,7 +112,7 @@ class World:
         bucket.wall_ms = self._clock.wall_ms
         bucket.on_fault = self._fault_began
 
-    def run(self, scenario: Callable[["World"], Awaitable[None]]) -> None:
+    def run(self, scenario: Callable[[World], Awaitable[None]]) -> None:
         with pytest.MonkeyPatch.context() as patch:
             self.bucket.install(patch)
             replace_host(patch)
