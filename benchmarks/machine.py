@@ -142,7 +142,7 @@ def _commit() -> str:
     command = ["git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"]
     try:
         return subprocess.check_output(command, cwd=Path(__file__).parent, text=True, timeout=60).strip()
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return "unknown"
 
 

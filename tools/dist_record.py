@@ -49,5 +49,5 @@ def _load() -> dict:
     try:
         record = json.loads(RECORD.read_text())
         return record if record["sha256"] == _checksum() else {}
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return {}

@@ -153,7 +153,7 @@ class Raw(Writer):
                     if leader is not None and (offset := self._produce(leader, value)) is not None:
                         self.record_ack(value, offset, submitted_at)
                         break
-                except (OSError, Closed):
+                except OSError, Closed:
                     pass
                 if leader is not None:
                     leader.close()
@@ -169,7 +169,7 @@ class Raw(Writer):
                     metadata = connection.ask(
                         ApiKey.METADATA, METADATA_VERSION, {"topics": [{"name": self.topic}]}
                     )
-                except (OSError, Closed):
+                except OSError, Closed:
                     continue
                 addresses = {each.node_id: f"{each.host}:{each.port}" for each in metadata.brokers}
                 by_index = {each.partition_index: each for each in metadata.topics[0].partitions}

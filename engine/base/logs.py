@@ -104,7 +104,7 @@ class RateLimit(logging.Filter):
             return True
         try:
             text = record.getMessage()
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             return True  # the handler reports it
         repeated: int | None = 0
         if record.levelno >= logging.WARNING:

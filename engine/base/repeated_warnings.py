@@ -28,7 +28,7 @@ class RepeatedWarnings(logging.Handler):
             return
         try:
             cause = record.getMessage()
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             cause = str(record.msg)
         if record.exc_info and record.exc_info[1] is not None:
             cause += f" ({type(record.exc_info[1]).__name__})"

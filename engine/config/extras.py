@@ -82,7 +82,7 @@ def _source(extras: str) -> list[str]:
         url = urlsplit(origin["url"])
         vcs = origin.get("vcs_info")
         scheme, commit = (f"{vcs['vcs']}+{url.scheme}", f"@{vcs['commit_id']}") if vcs else (url.scheme, "")
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return []
     subdirectory = origin.get("subdirectory")
     if url.scheme == "file":
@@ -119,5 +119,5 @@ def _uv_tool_extras(receipt: Path) -> list[str]:
             if requirement["name"] == "rpk"
             for extra in requirement.get("extras", ())
         ]
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return []

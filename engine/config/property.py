@@ -110,7 +110,7 @@ class ClusterProperty:
             raise self._wrong_type()
         try:
             value = float(raw)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise self._wrong_type() from None
         if not math.isfinite(value):
             raise self.out_of_range(raw)

@@ -93,7 +93,7 @@ def _value(node: yaml.Node) -> Plain:
     text: str = node.value
     try:
         converted: Plain = _CONVERSIONS[node.tag](text)  # type: ignore[operator]  # all take text
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return text
     return converted if str(converted).lower() == text else text
 

@@ -174,7 +174,7 @@ class Freshness:
         try:
             async with asyncio.timeout(CONFIRM_TIMEOUT_MS / 1000):
                 last = (await self._route.attempt(READ_INDEX, READ_INDEX_TIMEOUT_MS)).offset
-        except (ControllerError, TimeoutError):
+        except ControllerError, TimeoutError:
             if leader := self.leader_report():  # its offset is a lower bound
                 await self._replay_to(leader.offset, CONFIRM_TIMEOUT_MS)
             return False

@@ -135,7 +135,7 @@ class Controller(ControllerClient):
         while True:
             try:
                 return await self.route.submit(registration, TIMEOUT_MS_MAX)
-            except (ControllerUnavailable, ControllerTimeout):
+            except ControllerUnavailable, ControllerTimeout:
                 if self.writer.broken is not None:
                     raise
             except ControllerLogRefused as error:

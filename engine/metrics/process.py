@@ -10,7 +10,7 @@ def resident_bytes() -> int:
     """Return the resident set size, or 0 if /proc is unavailable."""
     try:
         return platform.process_usage(os.getpid())[1]
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return 0
 
 
@@ -18,7 +18,7 @@ def peak_resident_bytes() -> int:
     """Return the peak resident set size, or 0 if /proc is unavailable."""
     try:
         return platform.peak_resident_bytes()
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return 0
 
 

@@ -196,7 +196,7 @@ class Acceptor:
             return
         try:
             first = sock.recv(1, socket.MSG_PEEK)
-        except (BlockingIOError, InterruptedError):
+        except BlockingIOError, InterruptedError:
             self._wait(sock)
             self._loop.add_reader(sock, self._detect_protocol, sock)
             return
@@ -413,6 +413,6 @@ def _has_event(sock: socket.socket, event: int) -> bool:
 def _peer(sock: socket.socket) -> str:
     try:
         host, port = sock.getpeername()[:2]
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return "a disconnected client"
     return f"{host}:{port}"

@@ -27,7 +27,7 @@ def refuse_newer(directory: Path) -> None:
     """Raise `UnsupportedVersion` for a cache of a newer release."""
     try:
         body = json.loads((directory / NAME).read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return
     version = body.get("_format", 1) if isinstance(body, dict) else 1
     if isinstance(version, int) and version > FORMAT_VERSION:

@@ -82,7 +82,7 @@ class CrashLoop:
             if data is None:
                 return 0
             count, last_ms, stored_checksum = _BODY.unpack(unseal(_MAGIC, _VERSION, data, self._path))
-        except (StorageError, OSError, struct.error):
+        except StorageError, OSError, struct.error:
             return 0
         if stored_checksum != checksum or not 0 <= now_ms - last_ms < RESET_AFTER_MS:
             return 0

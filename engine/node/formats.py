@@ -48,7 +48,7 @@ def refuse_newer(disk: Disk, directory: Path, versions: VersionRange) -> None:
         raise StartFailed(
             f"{error}; nothing was changed: start that release again, or a newer one"
         ) from error
-    except (StorageError, OSError):
+    except StorageError, OSError:
         return  # the component that loads the file reports the error
     fault = None if active is None else join_error(active, versions)
     if fault is not None:

@@ -84,7 +84,7 @@ class HttpForwarder:
             return None  # passwords would lose their encryption
         try:
             result = await self._send(leader.node_id, scope, receive)
-        except (BodyRefused, UnknownMethod, TimeoutError):
+        except BodyRefused, UnknownMethod, TimeoutError:
             return None
         except RpcError as error:
             if scope["method"] in READ_METHODS:

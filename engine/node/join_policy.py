@@ -56,7 +56,7 @@ async def _resolve(host: str) -> list[str]:
     try:
         async with asyncio.timeout(RESOLVE_S):
             entries = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):  # the caller retries, and the name of a host that is down may be gone
+    except OSError, UnicodeError:  # the caller retries, and the name of a host that is down may be gone
         return []
     return [_normalized(str(entry[4][0])) for entry in entries]
 

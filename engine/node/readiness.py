@@ -20,7 +20,7 @@ def process_age_s() -> float:
             # The parenthesized command name may contain spaces, so field 22 is counted from after it.
             started = int(file.read().rpartition(b")")[2].split()[19]) / _TICKS
         return time.clock_gettime(platform.BOOT_CLOCK) - started
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return time.process_time()
 
 

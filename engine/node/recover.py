@@ -268,7 +268,7 @@ def _replay(log: ControllerLog) -> ClusterState | None:
     try:
         for _, key, value, _ in log.read(log.start):
             state.replay(CODEC.decode(key, value))
-    except (StorageError, ControllerError):
+    except StorageError, ControllerError:
         return None
     return None if state == ClusterState() else state
 

@@ -54,7 +54,7 @@ def _seconds(path: str, *, field: int, unit_s: float) -> float | None:
     try:
         with open(path, "rb", buffering=0) as file:
             return int(file.read(256).split()[field].removeprefix(b"total=")) * unit_s
-    except (OSError, IndexError, ValueError):
+    except OSError, IndexError, ValueError:
         return None
 
 

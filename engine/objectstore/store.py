@@ -238,7 +238,7 @@ class ObjectStore:
         async with self._request("create", key, timeout_s):
             try:
                 await self._library.put_async(self._store, key, data, mode="create", use_multipart=False)
-            except (self._library.exceptions.AlreadyExistsError, FileExistsError):
+            except self._library.exceptions.AlreadyExistsError, FileExistsError:
                 return False
             except (self._library.exceptions.BaseError, NotImplementedError) as error:
                 if self._status(error) == HTTPStatus.NOT_IMPLEMENTED or _code(error) == "NotImplemented":

@@ -411,7 +411,7 @@ class PartitionManager:
         if (log.generation, log.end_offset) != before:
             try:
                 partition.log_changed()
-            except (OperatingError, OSError):
+            except OperatingError, OSError:
                 await groups.close_group(log.log_id)  # so that the open can be repeated
                 raise
         partition.join(group)

@@ -132,7 +132,7 @@ def _to_json(stored: bytes | None, form: Format, tp: TopicPartition, offset: int
     try:
         stored.decode()
         _RAW.decode(stored)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise ProxyError(
             NOT_REPRESENTABLE,
             f"the record at offset {offset} of {tp[0]}-{tp[1]} is not JSON: accept {Format.BINARY.value}, or skip the record",

@@ -153,7 +153,7 @@ class Recovery:
         """Return whether the log may have a batch in [offset, limit)."""
         try:
             read = await self._locate(log, offset, 1, limit)
-        except (StorageError, OSError):
+        except StorageError, OSError:
             return True
         return read.bytes > 0
 

@@ -211,7 +211,7 @@ class Repair:
         except CorruptFile:
             log.check_soon(offset)
             return Batches(ReadStatus.MISSING, offset, b"")
-        except (OperatingError, OSError):
+        except OperatingError, OSError:
             return unavailable
         if read.next_offset == offset or group.find_mismatch(memoryview(data), offset, read.next_offset):
             return unavailable

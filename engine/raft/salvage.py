@@ -116,7 +116,7 @@ def _end_before_old_data(log: Log, marks: Sequence[Mark], end_offset: int) -> in
             break
         try:
             first = next((header for header, _ in log.batches(mark.offset, end_offset)), None)
-        except (CorruptFile, OffsetOutOfRange, OSError):
+        except CorruptFile, OffsetOutOfRange, OSError:
             break  # damage is repaired from other replicas
         if first is None or not 0 <= first.leader_epoch < mark.term:
             break

@@ -113,7 +113,7 @@ def unreadable_version(key: bytes | None, value: bytes | None) -> UnreadableVers
         if fields["keytype"] != "SCHEMA" or not value:
             return None
         subject, version = plain(_text(fields["subject"])), _number(fields["version"], VERSION_MAX)
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None
     # Quotes within strings are escaped, and registries write the id before the metadata.
     found = re.search(rb'"id"\s*:\s*(\d{1,10})\b', value)

@@ -98,7 +98,7 @@ class Relay:
             return await self._network.call_direct(target, method, payload, timeout_ms)
         try:
             return await self._call_through(hop, RelayRequest(target, method, timeout_ms, b"".join(payload)))
-        except (CallRefused, CallTimeout, HelloRefused, PeerUnknown, PeerUnreachable):
+        except CallRefused, CallTimeout, HelloRefused, PeerUnknown, PeerUnreachable:
             self._routes.pop(target, None)
             raise
 

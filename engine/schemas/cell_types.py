@@ -149,7 +149,7 @@ def _nested(text: str) -> str | None:
             with warnings.catch_warnings(action="ignore"):  # about escapes, as in a Windows path
                 value = ast.literal_eval(text)
             return json.dumps(value, ensure_ascii=False) if isinstance(value, list | dict) else None
-    except (ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
+    except ValueError, TypeError, SyntaxError, RecursionError, MemoryError:
         return None
     return text
 

@@ -80,7 +80,7 @@ class ProtobufRecords:
         message = self.read(data)
         try:
             copy = json_format.Parse(self._json(message), type(message)(), descriptor_pool=self._pool)
-        except (json_format.ParseError, ValueError):
+        except json_format.ParseError, ValueError:
             return False
         original, copied = (each.SerializePartialToString(deterministic=True) for each in (message, copy))
         return bool(original == copied)

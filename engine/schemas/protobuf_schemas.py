@@ -97,7 +97,7 @@ def _descriptor(schema: str) -> pb.FileDescriptorProto | None:
     file = pb.FileDescriptorProto()
     try:
         file.ParseFromString(base64.b64decode(schema, validate=False))
-    except (binascii.Error, DecodeError, ValueError):
+    except binascii.Error, DecodeError, ValueError:
         return None
     return file if file.message_type or file.enum_type or file.dependency or file.extension else None
 

@@ -131,7 +131,7 @@ def _info(cert: x509.Certificate) -> CertificateInfo:
 
     try:
         names = cert.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (x509.ExtensionNotFound, ValueError):
+    except x509.ExtensionNotFound, ValueError:
         names = ()  # type: ignore[assignment]
     return CertificateInfo(
         subject=cert.subject.rfc4514_string(),

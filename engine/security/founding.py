@@ -26,7 +26,7 @@ def decode_authority(text: str) -> CertifiedKey:
     """Parse the value of `AUTHORITY_VARIABLE`. Raises `StartFailed`."""
     try:
         return CertifiedKey(**parse_json(base64.b64decode(text, validate=True)))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise _invalid(AUTHORITY_VARIABLE) from None
 
 

@@ -79,7 +79,7 @@ def decode(text: str) -> JoinToken:
     encoded = text.removeprefix(PREFIX)
     try:
         data = base64.b64decode(encoded + "=" * (-len(encoded) % 4), altchars=b"-_", validate=True)
-    except (ValueError, binascii.Error):
+    except ValueError, binascii.Error:
         data = b""
     payload = data[:-_CHECKSUM_BYTES]
     if not payload or _checksum(payload) != data[-_CHECKSUM_BYTES:]:

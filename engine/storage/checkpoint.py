@@ -312,7 +312,7 @@ def consume_clean_marker(disk: Disk, directory: str) -> int | None:
     try:
         data = read_whole(disk, path)
         number = None if data is None else int(bytes(unseal(CLEAN_MAGIC, CLEAN_VERSION, data, path)))
-    except (CorruptFile, ValueError):
+    except CorruptFile, ValueError:
         number = None
     disk.unlink(path)
     disk.sync_directory(directory)

@@ -240,7 +240,7 @@ class Compactor:
                     if set(planned.producers or ()).difference(_live_producers(log) or ()):
                         note_expired_producers(log)  # during the round, whose result replaced the horizon
                     return True
-        except (OSError, StorageError):
+        except OSError, StorageError:
             await self._abandon(log)
             raise
         await self._abandon(log)

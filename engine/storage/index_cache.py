@@ -130,7 +130,7 @@ class IndexCache:
         except OSError as error:
             report_os_error(error, "reading an index")
             return None
-        except (CorruptFile, UnsupportedVersion):
+        except CorruptFile, UnsupportedVersion:
             return None  # the index can be rebuilt from the segment
         # An index from a time when the first batches were unreadable would make reads skip them.
         return None if len(index.positions) and index.positions[0] else (index, size)

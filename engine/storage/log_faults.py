@@ -236,7 +236,7 @@ class LogFaults:
                 for each in chunks:
                     self._wal.write([each.entry], may_cache=True)
                 self._wal.sync()
-            except (OSError, StorageFull):
+            except OSError, StorageFull:
                 return False, self._wal.lsn  # a later truncation must invalidate the frames that were written
             return True, self._wal.lsn
 

@@ -61,7 +61,7 @@ async def inspect_objects(store: ObjectStore, manifest: PartitionManifest) -> In
         try:
             data = await store.get(key, timeout_s=TIMEOUT_S)
             check(await asyncio.to_thread(decode_segments, data, spillover.name))
-        except (ManifestError, ObjectMissing):
+        except ManifestError, ObjectMissing:
             result.gaps.append(Gap(remote.number, spillover.base_offset, spillover.next_offset, key))
     check(manifest.segments)
     return result

@@ -196,7 +196,7 @@ def _optional_token(text: str | None, path: str | None) -> JoinToken | None:
     """Return the token given to a broker that is already a member; None if it is missing or invalid."""
     try:
         return decode(_read(path) if path is not None else text or "")
-    except (StartFailed, InvalidJoinToken):
+    except StartFailed, InvalidJoinToken:
         return None
 
 

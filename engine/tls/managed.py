@@ -116,7 +116,7 @@ class CertificateManager:
             _verify_handshake(*peer_contexts(node, None, trusted, minimum=self._minimum()))
             managed = self.load(number)
             self._store.write(replace(state, certificate=number))
-        except (OSError, InvalidCertificate):
+        except OSError, InvalidCertificate:
             self._store.discard(number)
             raise
         self._store.forget_pending_key()

@@ -273,5 +273,5 @@ def _parse_key(key: bytes | None) -> OffsetKey | None:
     try:
         transform_id, partition, output = json.loads(key or b"")
         return OffsetKey(UUID(transform_id), int(partition), int(output))
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         return None

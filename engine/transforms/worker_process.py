@@ -160,7 +160,7 @@ class WorkerProcess:
                 self._process.set_priority(is_low=pace.is_low)
             self._process.set_priority(is_low=False)
             return response.result()
-        except (OSError, EOFError):
+        except OSError, EOFError:
             raise await self._exit_error() from None
         finally:
             response.cancel()

@@ -78,7 +78,7 @@ def walk(
                 at += 1
             else:
                 at = _skip_headers(buf, at, end)
-        except (DecodeError, IndexError):
+        except DecodeError, IndexError:
             return BAD_RECORD, at, index, offset, 0, 0
         time += base_timestamp
         if time > newest:

@@ -36,7 +36,7 @@ def complete(words: list[str], environment: Mapping[str, str], options: Mapping[
     try:
         node, rest = _walk(before)
         candidates = _candidates(node, rest, before, last, environment, options)
-    except (RpkError, OSError, ImportError):
+    except RpkError, OSError, ImportError:
         return []
     return [(name, text) for name, text in candidates if name.startswith(last)]
 

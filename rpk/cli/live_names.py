@@ -51,7 +51,7 @@ def names(kind: str, environment: Mapping[str, str], options: Mapping[str, objec
     try:
         files.write_text(path, "\n".join((stamp, *fresh[:NAMES_MAX])))
         os.utime(path)  # refresh the age even if the content is unchanged
-    except (RpkError, OSError):
+    except RpkError, OSError:
         """Completion works without a cache, only more slowly."""
     return fresh
 

@@ -33,7 +33,7 @@ def syntax_of(command: Command, environment: Mapping[str, str]) -> Syntax:
             cached: tuple[object, Syntax] = marshal.loads(file.read())
         if cached[0] == stamp:
             return cached[1]
-    except (OSError, EOFError, ValueError, TypeError, LookupError):
+    except OSError, EOFError, ValueError, TypeError, LookupError:
         """Missing or cut short: written again below."""
     syntax = _describe(command)
     try:

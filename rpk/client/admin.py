@@ -225,7 +225,7 @@ class AdminClient:
         after_s = time.time()
         try:
             server_time_s = parsedate_to_datetime(response.headers["date"]).timestamp()
-        except (KeyError, ValueError):
+        except KeyError, ValueError:
             return 0.0
         # The header has whole seconds.
         return max(server_time_s - after_s, 0.0) or min(server_time_s + 1 - before_s, 0.0)
@@ -405,7 +405,7 @@ class AdminClient:
         try:
             response = self._exchange(address, "GET", path, None, self._dial_timeout_s)
             names = parse_json(response.body)["superusers"]
-        except (RpkError, ValueError, KeyError, TypeError):
+        except RpkError, ValueError, KeyError, TypeError:
             return
         error.hint = f"rpk cluster config set superusers '[{', '.join([*map(str, names), user])}]'"
 

@@ -18,7 +18,7 @@ def unescaped(data: bytes) -> bytes:
         return data
     try:
         _VALIDATOR.decode(data)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return data
     return _ESCAPE.sub(lambda match: _character(match.group()), data)
 

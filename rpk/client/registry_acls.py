@@ -37,7 +37,7 @@ def describe(registry: RegistryClient, filters: Sequence[Acl]) -> list[Acl]:
             )
             for each in registry.get(PATH)
         ]
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         raise OperationFailed(f"the Schema Registry response to GET {PATH} is not a list of ACLs") from None
     return sorted(acl for acl in all_acls if any(_matches(acl_filter, acl) for acl_filter in filters))
 

@@ -82,5 +82,5 @@ def _ports_to_probe(directory: str, api: Api) -> tuple[set[int], str]:
         ports = set() if is_up else {node["ports"][_PORT_FIELDS[api]] for node in nodes}
         may_run = any(node.get("wanted") and may_be_invisible(node.get("pid_namespace")) for node in nodes)
         return ports, state.get("cluster_id", "") if may_run else ""
-    except (OSError, ValueError, KeyError, TypeError):  # rpk container reports a corrupt file
+    except OSError, ValueError, KeyError, TypeError:  # rpk container reports a corrupt file
         return set(), ""

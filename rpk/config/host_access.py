@@ -51,5 +51,5 @@ def _login(path: str) -> dict[str, str]:
     try:
         with open(path, encoding="utf-8") as file:
             return dict(zip(_LOGIN, file.read().strip().split(":"), strict=True))
-    except (OSError, ValueError):  # not root, or not a bootstrapped host: connect without credentials
+    except OSError, ValueError:  # not root, or not a bootstrapped host: connect without credentials
         return {}

@@ -72,7 +72,7 @@ class NodeFile:
         for step in steps(key):
             try:
                 node = node[step]
-            except (KeyError, IndexError, TypeError):
+            except KeyError, IndexError, TypeError:
                 return default
         return default if node is None else _plain(node)
 
@@ -117,7 +117,7 @@ class NodeFile:
         for step in path[:-1]:
             try:
                 node = node[step]
-            except (KeyError, IndexError, TypeError):
+            except KeyError, IndexError, TypeError:
                 return False
         if isinstance(node, dict) and path[-1] in node:
             del node[path[-1]]

@@ -53,7 +53,7 @@ def check_limits(text: str, path: str) -> None:
             yaml_values.load(text[: error.problem_mark.index if error.problem_mark else 0], limits)
     except yaml_values.LimitExceeded as error:
         raise syntax_error(error, text, path, "") from error
-    except (yaml.YAMLError, ValueError):
+    except yaml.YAMLError, ValueError:
         return
 
 

@@ -257,7 +257,7 @@ async def _body(request: Request, bytes_max: int) -> bytes:
                 body += chunk
                 if len(body) > bytes_max:
                     raise UsageError(f"the request exceeds {bytes_max >> 10:,} KiB", name="TOO_LARGE")
-    except (TimeoutError, ClientDisconnect):
+    except TimeoutError, ClientDisconnect:
         raise TransientError("the request did not arrive completely", name="INCOMPLETE_REQUEST") from None
     return bytes(body)
 

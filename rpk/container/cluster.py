@@ -182,7 +182,7 @@ def names(environment: Mapping[str, str]) -> list[str]:
     parent = os.path.join(paths.state_directory(environment), NAMED_DIRECTORY)
     try:
         entries = set(os.listdir(parent)) - {DEFAULT_NAME}
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         entries = set()
     except OSError as error:
         raise OperationFailed(f"cannot list {parent}", cause=error.strerror) from error

@@ -52,7 +52,7 @@ def running(directory: str) -> Console | None:
         state = json.loads(files.read_text(_state_path(directory)) or "")
         console = Console(process.Identity(state["pid"], state["started"]), state["url"], state["target"])
         return console if process.is_running(console.identity) else None
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None
 
 

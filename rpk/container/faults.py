@@ -43,7 +43,7 @@ def describe_faults(run: Run, cluster: Cluster, node: Node) -> list[str]:
     try:
         with _connect(run, cluster, node, LIST_TIMEOUT_S) as client:
             return [describe_fault(fault) for fault in client.diagnostics.faults()]
-    except (RpkError, KeyError, TypeError):
+    except RpkError, KeyError, TypeError:
         return []
 
 

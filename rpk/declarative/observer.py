@@ -270,7 +270,7 @@ class Observer:
         try:
             if is_needed or self._desired.prefixes.get("acls"):
                 acls += self._registry(lambda client: registry_acls.describe(client, [EVERY_ACL]))
-        except (Unsupported, NotFound):
+        except Unsupported, NotFound:
             if is_needed:
                 raise
         except AuthError as error:

@@ -35,7 +35,7 @@ def is_same_json_schema(stored: Schema, declared: Schema) -> bool:
 
     try:
         return stored.type == "JSON" and content(stored) == content(_inheriting(declared, stored))
-    except (ValueError, ArithmeticError, RecursionError):
+    except ValueError, ArithmeticError, RecursionError:
         return False
 
 

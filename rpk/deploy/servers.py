@@ -354,7 +354,7 @@ def with_lookups(inspected: Sequence[Server], public_addresses: Mapping[str, str
     def look_up(name: str) -> list[str]:
         try:
             return [str(each[4][0]) for each in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)]
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             return []
 
     def complete(server: Server) -> Server:

@@ -31,7 +31,7 @@ class Stages:
             with Progress(self._run.out, title, total=len(steps), plain=False) as self._progress:
                 for name, step in steps:
                     self.do(name, step)
-        except (RpkError, KeyboardInterrupt):
+        except RpkError, KeyboardInterrupt:
             self._run.out.notice(f"stopped; {hint}")
             raise
         finally:

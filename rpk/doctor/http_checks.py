@@ -117,6 +117,6 @@ def proxy_problem(address: str, timeout_s: float) -> str:
         return ""
     try:
         is_proxy = isinstance(parse_json(response.body)["brokers"], list)
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         is_proxy = False
     return "" if is_proxy else f"GET /brokers returned HTTP {response.status}: {response.body[:80]!r}"

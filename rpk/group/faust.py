@@ -54,7 +54,7 @@ def _listed(compressed: bytes) -> set[str] | None:
     try:
         data = parse_json(zlib.decompressobj().decompress(compressed, _ASSIGNOR_DATA_BYTES_MAX))
         return {topic for topics in data["changelog_distribution"].values() for topic in topics}
-    except (zlib.error, ValueError, LookupError, TypeError, AttributeError):
+    except zlib.error, ValueError, LookupError, TypeError, AttributeError:
         return None
 
 

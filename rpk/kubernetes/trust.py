@@ -29,6 +29,6 @@ def trust_problem(secrets: Mapping[str, Mapping[str, bytes]]) -> str | None:
 def _is_issued_by(certificate: x509.Certificate, authority: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(authority)
-    except (ValueError, TypeError, InvalidSignature):
+    except ValueError, TypeError, InvalidSignature:
         return certificate == authority
     return True

@@ -39,7 +39,7 @@ def terminal_width(stream: TextIO, environment: Mapping[str, str]) -> int:
         return int(text)
     try:
         return os.get_terminal_size(stream.fileno()).columns or WIDTH_DEFAULT
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return WIDTH_DEFAULT
 
 

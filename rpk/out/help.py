@@ -21,7 +21,7 @@ def width() -> int:
         return max(int(text), WIDTH_MIN)
     try:
         return max(os.get_terminal_size(1).columns or WIDTH_DEFAULT, WIDTH_MIN)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return WIDTH_DEFAULT
 
 

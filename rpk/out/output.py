@@ -541,7 +541,7 @@ class Output:
 def _is_same_file(first: TextIO, second: TextIO) -> bool:
     try:
         return os.path.sameopenfile(first.fileno(), second.fileno())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return first is second
 
 

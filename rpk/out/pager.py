@@ -27,6 +27,6 @@ def _paged(command: str, text: str) -> bool:
     try:
         with subprocess.Popen(shlex.split(command), stdin=subprocess.PIPE) as process:
             process.communicate(text.encode("utf-8", "surrogateescape"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return process.returncode in (0, 1, 130)

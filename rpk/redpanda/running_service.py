@@ -45,7 +45,7 @@ def _show(unit: str, names: Sequence[str]) -> dict[str, str]:
 def _systemctl(*words: str) -> str:
     try:
         return _run(["systemctl", *words], SYSTEMCTL_S).stdout
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
 
 
@@ -64,7 +64,7 @@ def observe(pid: int) -> dict[str, Any]:
         sockets = [each for each in psutil.net_connections("tcp") if each.status == psutil.CONN_LISTEN]
         family = [main, *main.children(recursive=True)]
         has_join_token = bool(main.environ().get(service_unit.JOIN_TOKEN_VARIABLE))
-    except (psutil.Error, OSError):
+    except psutil.Error, OSError:
         return {}
     directory = next(filter(None, (_locked_directory(each.pid) for each in family)), None)
     pids = {each.pid for each in family}

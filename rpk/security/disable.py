@@ -79,7 +79,7 @@ def _undo(run: Run, access: RolloutClients, *, force: bool) -> None:
     recovery.reconcile(access)
     try:
         roll_back(access, lambda: _check_clients(run, access, force=force), run.out.notice)
-    except (RpkError, KeyboardInterrupt):
+    except RpkError, KeyboardInterrupt:
         run.out.notice("stopped; run rpk security disable to resume, or rpk security enable to roll back")
         raise
     if access.journal.is_recovered:

@@ -78,7 +78,7 @@ def command(
             done = apply_steps(
                 access, lambda: check_clients(run, access, wait_s, force=force), run.out.notice
             )
-        except (RpkError, KeyboardInterrupt):
+        except RpkError, KeyboardInterrupt:
             run.out.notice("stopped; run rpk security enable to resume, or rpk security disable to roll back")
             raise
     _report(run, access, done)

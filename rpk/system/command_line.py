@@ -17,7 +17,7 @@ def conceal(secrets: Iterable[tuple[str, int]]) -> None:
                 file.read().rpartition(b")")[2].split()
             )  # the first is field 3; the name before may have spaces
         start, end = (int(fields[number - 3]) for number in (_ARGUMENTS_START, _ARGUMENTS_END))
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return
     if not 0 < start < end:
         return

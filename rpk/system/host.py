@@ -257,10 +257,10 @@ def device_property(subsystem: str, name: str, key: str) -> str:
         import pyudev
 
         context = pyudev.Context()
-    except (ImportError, OSError):  # Context() loads libudev, which a minimal host lacks
+    except ImportError, OSError:  # Context() loads libudev, which a minimal host lacks
         return ""
     try:
         device = pyudev.Devices.from_name(context, subsystem, name)
-    except (pyudev.DeviceNotFoundError, OSError):
+    except pyudev.DeviceNotFoundError, OSError:
         return ""
     return str(device.properties.get(key, ""))

@@ -61,7 +61,7 @@ class SchemaCheck:
         for _, _, payload in records:
             try:
                 tags = _tags(payload)
-            except (IndexError, ValueError, WireError):
+            except IndexError, ValueError, WireError:
                 continue  # a malformed record has no id, and the destination refuses it
             for tag in tags:
                 if tag and tag[0] <= 1 and (tagged := split_tag(tag)) and tagged[0] not in seen:

@@ -182,7 +182,7 @@ def goes_to_a_file(stream: TextIO) -> bool:
     """Return whether the stream is a file or a device such as /dev/null, rather than a terminal or a pipe."""
     try:
         mode = os.fstat(stream.fileno()).st_mode
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return stat.S_ISREG(mode) or (stat.S_ISCHR(mode) and not stream.isatty())
 

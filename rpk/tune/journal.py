@@ -227,7 +227,7 @@ def readable_entries(host: HostReader) -> list[Entry] | None:
     try:
         with open(host.at(FILE), "rb") as file:
             return entries_of(_parse(file.read())[0])
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return []
     except PermissionError:
         return None

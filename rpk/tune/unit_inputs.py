@@ -128,6 +128,6 @@ def _state(host: HostReader, step: RootStep) -> str:
         now, then = (config_copy.render("", _effective(each, step.original)) for each in (config, copied))
     except OperationFailed:
         return UNREADABLE
-    except (ConfigError, UsageError):
+    except ConfigError, UsageError:
         return CHANGED
     return CURRENT if now == then else CHANGED

@@ -122,7 +122,7 @@ def time_of(line: dict[str, Any]) -> str:
 
     try:
         moment = datetime.fromtimestamp(int(line.get("timeUnixNano", 0)) / 1e9, UTC)
-    except (ValueError, TypeError, OverflowError, OSError):
+    except ValueError, TypeError, OverflowError, OSError:
         return "-"
     return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 

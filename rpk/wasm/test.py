@@ -185,7 +185,7 @@ def _value(data: bytes | None) -> str | None:
         return None
     try:
         return json.dumps(json.loads(data), sort_keys=True, ensure_ascii=False)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass
     try:
         return data.decode()

@@ -373,7 +373,7 @@ def lost_files(world: World, rng: Random) -> Iterator[str]:
     host = rng.choice(world.hosts)
     try:
         world.wait_healthy(brokers=len(world.hosts), seconds=REFILLED_SECONDS_MAX)
-    except (AssertionError, OSError):
+    except AssertionError, OSError:
         yield "none: the cluster is not whole"
         return
     host.broker.kill()

@@ -110,7 +110,7 @@ def count_echoes(probe: socket.socket) -> int:
             while True:
                 probe.recv(100)
                 count += 1
-        except (TimeoutError, BlockingIOError):
+        except TimeoutError, BlockingIOError:
             continue
     probe.settimeout(SECONDS)
     return count

@@ -43,7 +43,7 @@ async def commits_until_killed(
             response = await connection.ask(
                 ApiKey.OFFSET_COMMIT, 8, {**member, "topics": [{"name": "t", "partitions": [partition]}]}
             )
-        except (asyncio.IncompleteReadError, ConnectionError):
+        except asyncio.IncompleteReadError, ConnectionError:
             break
         assert response.topics[0].partitions[0].error_code == 0
         acked = number

@@ -43,7 +43,7 @@ class Reader:
             self.again |= values & self.committed
             if values and proxy.ask("POST", f"{self._consumer}/offsets")[0] == 204:
                 self.committed |= values
-        except (OSError, AssertionError):  # the broker was killed
+        except OSError, AssertionError:  # the broker was killed
             self._at = (self._at + 1) % len(self._proxies)
             self._consumer = None
 

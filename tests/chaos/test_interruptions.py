@@ -153,7 +153,7 @@ def test_acknowledged_topic_creations_and_deletions_survive_kills(tmp_path):
                         admin.create_topics([NewTopic(name, 2, 1)], operation_timeout=2, request_timeout=3)[
                             name
                         ].result(4)
-                except (KafkaException, TimeoutError):
+                except KafkaException, TimeoutError:
                     continue
                 exists[name] = not is_deletion
                 acknowledged.add(exists[name])

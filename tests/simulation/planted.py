@@ -22,7 +22,7 @@ def detects(mutation, fault_settings):
         try:
             with mutation.plant():
                 simulate(seed, fault_settings=fault_settings)
-        except (Violation, InvariantError):
+        except Violation, InvariantError:
             simulate(seed, fault_settings=fault_settings)  # raises if the failure is not caused by the bug
             return True
     return False

@@ -51,7 +51,7 @@ def free_port() -> int:
 def _lock(port: int) -> bool:
     try:
         fcntl.lockf(_locks, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
-    except (BlockingIOError, PermissionError):
+    except BlockingIOError, PermissionError:
         return False
     _locked.append(port)
     if len(_locked) > LOCKED_MAX:

@@ -155,7 +155,7 @@ class Internals:
         try:
             async with asyncio.timeout(BUCKET_TIMEOUT_S):
                 extent = await reads.extent(replica)
-        except (PartitionError, TimeoutError):  # `problems` of object storage says why
+        except PartitionError, TimeoutError:  # `problems` of object storage says why
             return archive._replace(size_bytes=None)
         if extent is None:
             return archive

@@ -23,5 +23,5 @@ async def speaks_tls(address: HostPort) -> bool:
             with closing(writer):
                 writer.write(hello.read())
                 return await reader.readexactly(2) in _RECORD_STARTS
-    except (OSError, EOFError):
+    except OSError, EOFError:
         return False

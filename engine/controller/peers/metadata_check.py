@@ -202,7 +202,7 @@ class MetadataCheck:
         readers = self._log.partition.log.context.files.readers
         try:
             return await readers.when_cached(self, partial(read, self._batch_before))
-        except (StorageError, OSError):
+        except StorageError, OSError:
             return read(self._cached_batch_before)
 
     def _cached_batch_before(self, end: int) -> tuple[int, int, int] | None:
@@ -227,7 +227,7 @@ class MetadataCheck:
             return None
         try:
             header, _ = next(log.batches(end - 1, log.durable_offset, wait=False))
-        except (StorageError, OSError, StopIteration):
+        except StorageError, OSError, StopIteration:
             return None
         return header.leader_epoch, header.next_offset, header.crc
 

@@ -70,7 +70,7 @@ class ShareStateStore:
             return await Method.SHARE_PROGRESS.call(
                 self._network, leader, request, timeout_ms=RESPONSE_TIMEOUT_MS
             )
-        except (PeerUnknown, PeerUnreachable):
+        except PeerUnknown, PeerUnreachable:
             return ShareProgressResponse(code=ErrorCode.COORDINATOR_NOT_AVAILABLE)
         except RpcError:
             return ShareProgressResponse(code=ErrorCode.NETWORK_EXCEPTION)

@@ -80,7 +80,7 @@ class VerificationService:
             codes = await Method.VERIFY_TRANSACTION.call(
                 self._network, leader, query, timeout_ms=RESPONSE_TIMEOUT_MS
             )
-        except (PeerUnknown, PeerUnreachable):
+        except PeerUnknown, PeerUnreachable:
             return dict.fromkeys(partitions, ErrorCode.COORDINATOR_NOT_AVAILABLE)
         except RpcError:
             return dict.fromkeys(partitions, ErrorCode.NETWORK_EXCEPTION)

@@ -48,7 +48,7 @@ def drop_table(catalog: TableCatalog, topic: str, topic_id: str, earlier: Collec
     """Drop the table if all its rows are those of `topic_id`, which had the `earlier` IDs before. Raises `DropDenied`."""
     try:
         table = catalog.load(topic)
-    except (NoSuchTableError, TableNameTaken, BadRequestError):  # a catalog may reject the name
+    except NoSuchTableError, TableNameTaken, BadRequestError:  # a catalog may reject the name
         return
     except ForbiddenError:
         if topic.endswith(DEAD_LETTER_SUFFIX):  # access may be granted to the main table alone

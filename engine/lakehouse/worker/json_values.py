@@ -95,7 +95,7 @@ def _nullable(convert: Convert, path: str) -> Convert:
             raise
         except InvalidRecordError as error:
             raise _PropertyMismatch(f"{path}: {error}") from None
-        except (ValueError, TypeError):  # a date or time parse error, whose message quotes the value
+        except ValueError, TypeError:  # a date or time parse error, whose message quotes the value
             raise _PropertyMismatch(f"{path}: the value does not have the required format") from None
 
     return checked
@@ -151,7 +151,7 @@ class JsonValues:
         try:
             # A float would round an integer that is written with a fraction or an exponent.
             parsed = json.loads(data, parse_float=Decimal)
-        except (ValueError, ArithmeticError):
+        except ValueError, ArithmeticError:
             raise InvalidRecordError("the value is not JSON") from None
         if self._is_record and not self._only_objects and not isinstance(parsed, dict):
             return Fields(_JSON_ROOT, {ROOT: json_text(parsed)})

@@ -276,7 +276,7 @@ class TopicTable:
             try:
                 with transaction.update_schema() as update:
                     update.union_by_name(rows.schema)
-            except (ValidationError, ValueError):
+            except ValidationError, ValueError:
                 return "its column types differ from the table's"
             try:
                 sanitize_column_names(transaction.table_metadata.schema())

@@ -33,7 +33,7 @@ def permitted_cpus(requested: Collection[int] | None) -> set[int]:
     """
     try:
         inherited = os.sched_getaffinity(0)
-    except (AttributeError, OSError):
+    except AttributeError, OSError:
         return {cpu for cpu in range(os.cpu_count() or 1) if requested is None or cpu in requested}
     if requested is None:
         return inherited
@@ -56,7 +56,7 @@ def _read_list(path: Path) -> frozenset[int]:
     """Read a CPU list of the kernel, which shows an empty one as a blank line or as `(null)`."""
     try:
         return cpu_list(path.name, path.read_text(encoding="ascii").strip())
-    except (OSError, StartFailed):
+    except OSError, StartFailed:
         return frozenset()
 
 
@@ -87,7 +87,7 @@ def core_of(cpu: int) -> tuple[int, int]:
         package = Path(_CORE.format(cpu, "physical_package_id")).read_bytes()
         siblings = Path(_CORE.format(cpu, "thread_siblings_list")).read_bytes()
         return int(package), int(siblings.split(b",")[0].split(b"-")[0])
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return -1, cpu
 
 

@@ -130,7 +130,7 @@ class ShardProcess:
         with closing(transport):
             try:
                 self.ready = ShardReady.decode(await stream.readline())
-            except (ValueError, TypeError):
+            except ValueError, TypeError:
                 return  # it exited before it was ready
             self.served = True
             self._changed(self)

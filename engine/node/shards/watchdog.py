@@ -48,7 +48,7 @@ def activity(pid: int) -> Activity | None:
     try:
         states = {fields(thread)[0] for thread in (process / "task").iterdir()}
         return Activity(not states & _DELAYED_STATES, int(fields(process)[11]) / os.sysconf("SC_CLK_TCK"))
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return None
 
 

@@ -160,7 +160,7 @@ class CloudTopics:
                     if needed is None:
                         return ""
                     oldest = min(oldest, needed)
-        except (TimeoutError, OperatingError, OSError):
+        except TimeoutError, OperatingError, OSError:
             return ""
         return oldest.hex()
 

@@ -250,7 +250,7 @@ class SegmentReader:
         try:
             data = await self._get(segment.index_key)
             index = SegmentIndex.decode(data, segment.size_bytes, _INTERVAL_BYTES, segment.index_key)
-        except (ObjectMissing, CorruptFile):
+        except ObjectMissing, CorruptFile:
             index = None
         self._indexes[segment.key] = index
         return index

@@ -55,7 +55,7 @@ async def _unmounted_id(store: ObjectStore, topic: RemoteTopic) -> UUID | None:
     data = await store.get(marker_key(topic), timeout_s=TIMEOUT_S)
     try:
         return UUID(hex=json.loads(data)["topic_id"])
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         return None  # markers of earlier releases are empty
 
 

@@ -128,7 +128,7 @@ class _Caller:
             connection = idle.pop() if idle else _Connection(*await asyncio.open_connection(*address))
             try:
                 result = await connection.call(request, body)
-            except (OSError, _CallRejected):
+            except OSError, _CallRejected:
                 connection.close()
                 if not connection.nothing_received or not (is_used or retries):
                     raise

@@ -290,7 +290,7 @@ class JavaScript:
         """
         try:
             written, lines, settled, requests = json.loads(self._take())
-        except (quickjs.JSException, UnicodeDecodeError):
+        except quickjs.JSException, UnicodeDecodeError:
             self._needs_reload = True  # the context is out of memory
             self._take_last_lines()
             return [], False

@@ -284,7 +284,7 @@ class Python:
                 )
         try:
             return OutputRecord(topic, payload(record.key, record.value, record.headers))
-        except (TypeError, ValueError, AttributeError):
+        except TypeError, ValueError, AttributeError:
             raise TransformError("record.headers is a list of (name, bytes or None)") from None
 
 

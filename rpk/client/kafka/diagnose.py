@@ -99,7 +99,7 @@ def _requires_sasl(connection: Connection) -> bool:
     """Return whether the broker requires SASL; False if the probe fails."""
     try:
         return connection.requires_sasl()
-    except (RpkError, OSError, PeerClosed, NotKafka, WireError):
+    except RpkError, OSError, PeerClosed, NotKafka, WireError:
         return False
 
 
@@ -239,7 +239,7 @@ def _probe_http(connection: Connection, path: str) -> int:
     session = Session(None, deadline.seconds, use_proxy=False)  # the Kafka connection used none either
     try:
         return session.send(Request("GET", Endpoint(connection.address, path=path), {}), deadline).status
-    except (NoResponse, RpkError):
+    except NoResponse, RpkError:
         return 0
 
 
@@ -265,7 +265,7 @@ def _probe_tls(connection: Connection) -> _Reply:
         return _Reply.TLS
     except ssl.SSLError as error:
         return _Reply.TLS if "ALERT" in str(error.reason) else _Reply.REJECTED
-    except (TimeoutError, ConnectionRefusedError):
+    except TimeoutError, ConnectionRefusedError:
         return _Reply.SILENT
     except OSError:
         return _Reply.REJECTED
@@ -285,7 +285,7 @@ def _probe_plain(connection: Connection) -> _Reply:
                     probe.shutdown(socket.SHUT_WR)
                     rest.read(_ERROR_PAGE_BYTES_MAX)
                 return _Reply.HTTP
-    except (TimeoutError, ConnectionRefusedError):
+    except TimeoutError, ConnectionRefusedError:
         return _Reply.SILENT
     except OSError:
         return _Reply.REJECTED

@@ -43,7 +43,7 @@ def is_address(host: str) -> bool:
     for family in (socket.AF_INET, socket.AF_INET6):
         try:
             socket.inet_pton(family, host.partition("%")[0])
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
         return True
     return False

@@ -123,7 +123,7 @@ def _delete_probe_topics(admin: AdminClient, topic: str) -> None:
             names = {
                 each for each in admin.list_topics(timeout=_left(deadline)).topics if each.startswith(PREFIX)
             }
-        except (KafkaException, TimeoutError):
+        except KafkaException, TimeoutError:
             time.sleep(POLL_S)
 
 

@@ -44,7 +44,7 @@ def raw_records(header: BatchHeader, body: bytes) -> Iterator[RawRecord]:
             end = at + length
             time_delta, at = decode_varint(data, at + 1)
             offset_delta, at = decode_varint(data, at)
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             raise WireError("a record is truncated") from None
         if not at < end <= size:
             raise WireError("a record is truncated")
@@ -96,7 +96,7 @@ def payload_fields(payload: bytes) -> tuple[bytes | None, bytes | None, list[tup
             value,
             [((take() or b"").decode("utf-8", "surrogateescape"), take()) for _ in range(count)],
         )
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         raise WireError("a record is truncated") from None
 
 

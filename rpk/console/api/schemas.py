@@ -187,7 +187,7 @@ def _require_mode(client: registry.RegistryClient, name: str, *refusing: str) ->
     """Raise OperationFailed if the subject's mode starts with one of the `refusing` ones."""
     try:
         mode = client.mode(name)
-    except (NotFound, AuthError):
+    except NotFound, AuthError:
         return  # not every registry has modes, or shows them to every user
     if mode.startswith(refusing):
         raise OperationFailed(

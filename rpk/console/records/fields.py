@@ -200,7 +200,7 @@ def indented(text: str) -> str | None:
         return None
     try:
         formatted = msgspec.json.format(text.encode(), indent=2)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return None
     return None if _LINE_START.search(formatted) else formatted.decode()
 

@@ -52,7 +52,7 @@ class Document:
     def _parsed(self) -> object:
         try:
             return self._text and _JSON.decode(self._text)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return None
 
 

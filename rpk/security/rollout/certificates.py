@@ -47,7 +47,7 @@ def load_authority(journal: Journal) -> CertifiedKey:
 def _key_matches_certificate(pair: CertifiedKey) -> bool:
     try:
         return key_matches_certificate(pair.key, pair.certificate)
-    except (InvalidCertificate, ValueError, TypeError):
+    except InvalidCertificate, ValueError, TypeError:
         return False
 
 

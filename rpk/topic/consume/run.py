@@ -142,7 +142,7 @@ def _consume_group(
         try:
             printer.read(run, session, output, interrupt)
             session.check_topics()
-        except (RpkError, BrokenPipeError):
+        except RpkError, BrokenPipeError:
             # The error that stopped the read determines the exit status.
             try:
                 session.finish()

@@ -61,7 +61,7 @@ def _is_writable_by_service(host: HostReader, path: str) -> bool:
     try:
         status = os.stat(host.at(path))
         owner = pwd.getpwuid(status.st_uid).pw_name
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return False
     return (
         bool(status.st_mode & stat.S_IWUSR) and f"User={owner}" in (host.read(BROKER_UNIT) or "").splitlines()

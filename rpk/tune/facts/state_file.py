@@ -19,7 +19,7 @@ def parse_state(text: str | None) -> dict[str, object]:
 
     try:
         data = yaml_file.load(text)
-    except (yaml.YAMLError, ValueError):
+    except yaml.YAMLError, ValueError:
         return {}
     return {str(name): value for name, value in data.items()} if isinstance(data, dict) else {}
 

@@ -58,7 +58,7 @@ class Table:
     def values(self, column="value"):
         try:
             actual = StaticTable.from_metadata(self.location)
-        except (FileNotFoundError, NoSuchTableError):
+        except FileNotFoundError, NoSuchTableError:
             return []
         rows = actual.scan().to_arrow()
         return sorted(rows[column].to_pylist()) if column in rows.column_names else []

@@ -136,7 +136,7 @@ async def crash_and_check(simulated_disk, seed):
             await asyncio.wait_for(world.work(storage, 40), WAIT_SECONDS_MAX)
             if world.random.random() < 0.3:
                 await storage.close()
-        except (OperatingError, OSError):
+        except OperatingError, OSError:
             pass
         kill_only = world.random.random() < 0.3
         survivor = disk.crash(kill_only=kill_only)
@@ -300,7 +300,7 @@ async def compact_and_crash(simulated_disk, seed):
                     low = max(low, log.durable_offset - 10)
                     await log.trim_prefix(low)
                 await storage.housekeep()
-        except (OperatingError, OSError):
+        except OperatingError, OSError:
             pass
         survivor = disk.crash(kill_only=rng.random() < 0.3)
         if storage is not None:

@@ -98,7 +98,7 @@ class Scenario:
             for number in range(3):
                 put(log, b"new %d" % number)
             await until(lambda: log.durable_offset == log.end_offset or log.state.has_stopped)
-        except (OperatingError, OSError):
+        except OperatingError, OSError:
             pass
         finally:
             await asyncio.wait([truncation])

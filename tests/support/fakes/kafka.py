@@ -142,7 +142,7 @@ class FakeBroker:
                 connection = self.context.wrap_socket(connection, server_side=True)
                 self._connections.append(connection)
             self._handle_requests(connection)
-        except (OSError, EOFError, struct.error):
+        except OSError, EOFError, struct.error:
             pass
         finally:
             connection.close()

@@ -83,7 +83,7 @@ def metadata_hash_of(topics: Sequence[KnownTopic]) -> int:
     text = "".join(f"{topic.name} {topic.topic_id} {topic.partitions}\n" for topic in topics).encode()
     try:
         digest = hashlib.blake2b(text, digest_size=8, usedforsecurity=False).digest()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         # RHEL's Python in FIPS mode. A stored hash of the other kind only starts one more group epoch.
         digest = hashlib.sha256(text).digest()[:8]
     return int.from_bytes(digest, "big", signed=True) if topics else 0

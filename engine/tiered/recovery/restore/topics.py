@@ -145,7 +145,7 @@ class TopicSteps:
                 committed = await self._client.committed(
                     topic.name, partition.index, timeout_ms=REQUEST_TIMEOUT_MS
                 )
-            except (ReadRefused, UnknownPartition):
+            except ReadRefused, UnknownPartition:
                 return None
             if committed.end_offset < restored_range(topic, partition)[1]:
                 return None
