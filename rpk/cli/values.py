@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any, get_args
 
 import typer
-from typer.core import TyperCommand, TyperGroup
+from typer.core import TyperArgument, TyperCommand, TyperGroup, TyperOption
 from typer.models import ParameterInfo
 
 
@@ -21,6 +21,7 @@ def parse(
     found, context.args, given = command.make_parser(context).parse_args(args=args)
     # Eager flags come first, so that --help works despite a missing argument.
     for parameter in sorted(dict.fromkeys((*given, *command.params)), key=lambda each: not each.is_eager):
+        assert isinstance(parameter, TyperArgument | TyperOption)
         name = parameter.name
         value, source = parameter.consume_value(context, found)
         context.set_parameter_source(name, source)

@@ -56,7 +56,7 @@ def _values(host: HostReader, name: str, seen: set[str]) -> Iterator[tuple[str, 
             "_regex" in key for key in section
         ):
             continue
-        plugin = section.get("type", title)
+        plugin = section.get("type") or title
         for key, text in section.items():
             value = text.strip("\"'")
             if "${" in value:
