@@ -9,19 +9,17 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from benchmarks.slow_image import slow_image
 from tests.support.external import apache_kafka
 
-Value = TypeVar("Value")
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 VOLUME_LIMITS = {"bps": 125_000_000, "iops": 3000}
 """The limits of a basic cloud volume."""
 BLKIO = Path("/sys/fs/cgroup/blkio")
 
 
-def isolated(function: Callable[[], Value]) -> Value:
+def isolated[Value](function: Callable[[], Value]) -> Value:
     """Call a function on a thread with its own mounts and network, which its threads and processes inherit."""
 
     def inside() -> Value:

@@ -10,7 +10,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import ParamSpec
 
 import psutil
 
@@ -18,7 +17,6 @@ from engine.wire import batch_header
 from tests.support.external import apache_kafka
 
 Figures = dict[str, float]
-Arguments = ParamSpec("Arguments")
 
 STEAL_MAX_PERCENT = 2.0
 TRIES_MAX = 3
@@ -43,7 +41,7 @@ def _cpu_ticks() -> tuple[int, int]:
     return sum(fields), fields[7]
 
 
-def measure(
+def measure[**Arguments](
     run: Callable[Arguments, Figures], *arguments: Arguments.args, **options: Arguments.kwargs
 ) -> Window:
     """Call `run` once, and record its duration and CPU steal with the result."""
@@ -56,7 +54,7 @@ def measure(
     return Window(value=value, seconds=seconds, steal_percent=steal)
 
 
-def measure_quiet(
+def measure_quiet[**Arguments](
     run: Callable[Arguments, Figures], *arguments: Arguments.args, **options: Arguments.kwargs
 ) -> list[Window]:
     """Repeat a measurement until CPU steal is low, at most three times. Return all windows, including rejected ones."""

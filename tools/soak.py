@@ -271,7 +271,7 @@ def summary() -> str:
     """Return a table of the latest run of every part."""
     rows = [tuple(map(str.upper, Row._fields)), *latest().values()]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return "".join("  ".join(map(str.ljust, row, widths)).rstrip() + "\n" for row in rows)
+    return "".join("  ".join(map(str.ljust, row, widths, strict=False)).rstrip() + "\n" for row in rows)
 
 
 def pending(commit: str) -> list[str]:

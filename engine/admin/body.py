@@ -1,7 +1,5 @@
 """Request bodies: limited in size, and parsed as JSON whatever their content type, because rpk also sends raw bodies."""
 
-from typing import TypeVar
-
 import msgspec
 from starlette.requests import Request
 
@@ -10,8 +8,6 @@ from engine.base.nesting import parse_json
 from engine.http.body import read_body
 
 BODY_BYTES_MAX = 1_048_576
-
-_Body = TypeVar("_Body")
 
 
 async def read_json(request: Request) -> object:
@@ -23,12 +19,12 @@ async def read_json(request: Request) -> object:
         raise ApiError(400, f"JSON parse error: {str(error)[:200]}") from None
 
 
-async def read_as(request: Request, schema: type[_Body]) -> _Body:
+async def read_as[Body](request: Request, schema: type[Body]) -> Body:
     """Return the body, validated against `schema`."""
     return validate(await read_json(request), schema)
 
 
-def validate(value: object, schema: type[_Body]) -> _Body:
+def validate[Body](value: object, schema: type[Body]) -> Body:
     """Convert a JSON value to `schema`. Raises `ApiError` 400."""
     try:
         return msgspec.convert(value, schema)

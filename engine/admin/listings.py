@@ -2,15 +2,12 @@
 
 import asyncio
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from starlette.responses import Response
 
 from engine.admin.responses import JSON, encode_json
 from engine.base.pace import paced
 from engine.http.large_bodies import LargeBodies
-
-T = TypeVar("T")
 
 ITEMS_PER_YIELD = 100
 
@@ -24,13 +21,13 @@ class Listings:
         """Held while waiting for memory too, which must not delay `visit`."""
         self._bodies = LargeBodies()
 
-    async def visit(self, items: Iterable[T], visit: Callable[[T], None]) -> None:
+    async def visit[T](self, items: Iterable[T], visit: Callable[[T], None]) -> None:
         """Call `visit` with each item. The iterable must tolerate changes while the event loop runs other work."""
         async with self._lock:
             async for item in paced(items, ITEMS_PER_YIELD):
                 visit(item)
 
-    async def array(self, items: Iterable[T], row: Callable[[T], object | None]) -> Response:
+    async def array[T](self, items: Iterable[T], row: Callable[[T], object | None]) -> Response:
         """Respond with a JSON array of each item's `row`; None omits the item.
 
         Rows are encoded as they are made: keeping them all would trigger the garbage collector.

@@ -5,7 +5,7 @@ JSON, None for an empty 200, or a `Response`. The first line of its docstring go
 """
 
 from collections.abc import Awaitable, Callable
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 DRY_RUN_PREFIX = "/v1/dry_run/"
 """The path prefix of dry runs. An older broker returns 404 for it, whereas it would ignore a query parameter
@@ -13,7 +13,6 @@ and apply the change.
 """
 
 Handler = Callable[..., Awaitable[object]]
-_Handler = TypeVar("_Handler", bound=Handler)
 
 
 class Endpoint(NamedTuple):
@@ -29,10 +28,12 @@ class Endpoint(NamedTuple):
 class Routes(list[Endpoint]):
     """The endpoints of one module."""
 
-    def add(self, method: str, path: str, *, dry_run: bool = False) -> Callable[[_Handler], _Handler]:
+    def add[HandlerT: Handler](
+        self, method: str, path: str, *, dry_run: bool = False
+    ) -> Callable[[HandlerT], HandlerT]:
         """Return a decorator that registers an endpoint."""
 
-        def register(handler: _Handler) -> _Handler:
+        def register(handler: HandlerT) -> HandlerT:
             self.append(Endpoint(method, path, handler, dry_run))
             return handler
 

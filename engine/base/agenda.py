@@ -2,15 +2,12 @@
 
 import heapq
 from collections.abc import Callable, Iterable
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 STALE_ENTRIES_MIN = 64
 """An agenda drops its superseded entries once they outnumber the current ones by this many."""
 
 
-class ChangeFeed(Generic[T]):
+class ChangeFeed[T]:
     """The objects that changed, for any number of readers. Each reader gets an object once, however often it changed."""
 
     def __init__(self) -> None:

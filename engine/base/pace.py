@@ -2,12 +2,9 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-async def paced(items: Iterable[T], work_per_iteration: int) -> AsyncIterator[T]:
+async def paced[T](items: Iterable[T], work_per_iteration: int) -> AsyncIterator[T]:
     """Iterate over `items`, yielding to the event loop after every `work_per_iteration` of them.
 
     The collection must not change during the iteration, so pass a copy of mutable state.

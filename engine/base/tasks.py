@@ -6,9 +6,8 @@ from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
 from types import coroutine
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias
 
-_T = TypeVar("_T")
 _Job: TypeAlias = tuple[Callable[..., Awaitable[object]], tuple[object, ...]]
 
 IDLE_TASKS_MAX = 256
@@ -24,13 +23,13 @@ async def end_tasks(*tasks: asyncio.Future[Any] | None) -> None:
                 await task
 
 
-def settle(future: asyncio.Future[_T], result: _T) -> None:
+def settle[T](future: asyncio.Future[T], result: T) -> None:
     """Set the future's result, unless it is already done or cancelled."""
     if not future.done():
         future.set_result(result)
 
 
-async def shielded(work: Awaitable[_T]) -> _T:
+async def shielded[T](work: Awaitable[T]) -> T:
     """Await `work`, which continues if the caller is cancelled.
 
     Use this instead of `asyncio.shield`, which since Python 3.14 logs a later error of `work` even if
@@ -76,7 +75,7 @@ class TaskSet:
     def __len__(self) -> int:
         return len(self._tasks)
 
-    def spawn(self, coroutine: Coroutine[Any, Any, _T], name: str | None = None) -> asyncio.Task[_T]:
+    def spawn[T](self, coroutine: Coroutine[Any, Any, T], name: str | None = None) -> asyncio.Task[T]:
         """Run a coroutine as a task of this set. The event loop logs an error that nothing retrieves."""
         task = asyncio.get_running_loop().create_task(coroutine, name=name)
         self._tasks.add(task)
@@ -99,7 +98,7 @@ class TaskSet:
         await self.wait()
 
 
-class OwnedFuture(asyncio.Future[_T]):
+class OwnedFuture[T](asyncio.Future[T]):
     """A future that its owner always completes, even at shutdown. Its waiter therefore need not be cancellable, and an
     inline job of a `TaskPool` waits for it without a task.
     """

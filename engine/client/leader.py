@@ -5,7 +5,6 @@ This module has both the client and the server side. Retries are left to `produc
 
 import asyncio
 from functools import partial
-from typing import TypeVar
 
 from engine.base.errors import OperatingError
 from engine.base.tasks import settle
@@ -46,7 +45,6 @@ leave capacity for other requests.
 ROUND_TRIP_MS = 2_000
 """Time added to the RPC timeout for the network round trip."""
 _NOT_SENT = (PeerTooOld, PeerUnknown, CallRefused)
-_Result = TypeVar("_Result")
 
 
 class PartitionLeaders:

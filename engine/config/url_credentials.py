@@ -4,7 +4,6 @@ It uses patterns, not `urlsplit`, because a URL that does not parse must be mask
 """
 
 import re
-from typing import TypeVar
 from urllib.parse import quote, unquote
 
 MASK = "[secret]"
@@ -27,8 +26,6 @@ _PARAMETER = re.compile(rf"{_NAME}([^&]+)")
 _PARAMETER_IN_TEXT = re.compile(rf'{_NAME}([^&\s"]*[^&\s"\\\',:;)])')
 _ORIGIN = re.compile(r"[^/]*//[^/?#]*")
 
-Value = TypeVar("Value")
-
 
 def mask_url(url: str) -> str:
     """Mask the credentials of a URL, or of an address that lacks the scheme."""
@@ -37,7 +34,7 @@ def mask_url(url: str) -> str:
     return _PARAMETER.sub(rf"\1{MASK}", _USER.sub(MASK, url, count=1))
 
 
-def mask_setting(value: Value) -> Value:
+def mask_setting[Value](value: Value) -> Value:
     """Mask a setting that is a URL or a list of URLs. Other values are returned unchanged."""
     masked: object = value
     if isinstance(value, list):

@@ -8,7 +8,7 @@ import asyncio
 import json
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from engine.controller import errors
 from engine.controller.command_codec import (
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from engine.rpc.network import RpcNetwork
     from engine.rpc.stubs import Call
 
-T = TypeVar("T")
 
 BYTES_MAX = 64 * 1024
 """Larger messages are decoded in a thread."""
@@ -178,7 +177,7 @@ class RemoteController:
             return CommandResponse(failed=True, result=json.dumps(body).encode())
 
 
-async def _run(work: Callable[[], T], *, takes_long: bool) -> T:
+async def _run[T](work: Callable[[], T], *, takes_long: bool) -> T:
     """Call `work` and return its result, in a thread if it `takes_long`."""
     return await asyncio.to_thread(work) if takes_long else work()
 

@@ -2,15 +2,12 @@
 
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Generic, TypeVar
 
 from engine.base.tasks import BackgroundTask
 from engine.coordinator.shard import ExpiringShard
 
-ShardT = TypeVar("ShardT", bound=ExpiringShard)
 
-
-class ConfirmedExpiry(Generic[ShardT]):
+class ConfirmedExpiry[ShardT: ExpiringShard]:
     """The due expiries of one coordinator. One that is not confirmed waits for its next interval. Loop thread only."""
 
     def __init__(
@@ -43,6 +40,6 @@ class ConfirmedExpiry(Generic[ShardT]):
                 self._step_all(partial(_expire_if_due, due))
 
 
-def _expire_if_due(due: dict[ShardT, int], shard: ShardT) -> None:
+def _expire_if_due[ShardT: ExpiringShard](due: dict[ShardT, int], shard: ShardT) -> None:
     if shard in due:
         shard.expire(due[shard])

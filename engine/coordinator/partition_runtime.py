@@ -3,7 +3,6 @@
 import asyncio
 import logging
 from collections.abc import Callable
-from typing import Generic, TypeAlias, TypeVar
 
 from engine.coordinator.conditions import CANNOT_LOAD
 from engine.coordinator.latest_records import LatestRecords, NeedsHistory
@@ -18,10 +17,8 @@ SCAN_SLICE_RECORDS = 2_000
 REPLAY_SLICE_RECORDS = 500
 """Records replayed before control returns to the event loop."""
 
-ShardT = TypeVar("ShardT", bound=StateMachine)
 
-
-class PartitionRuntime(ShardDriver, Generic[ShardT]):
+class PartitionRuntime[ShardT: StateMachine](ShardDriver):
     """One partition's coordinator, for as long as this broker leads the partition. Use it only from the event
     loop's thread.
     """
@@ -74,5 +71,5 @@ class PartitionRuntime(ShardDriver, Generic[ShardT]):
         return self.phase is Phase.LOADING
 
 
-EffectHandler: TypeAlias = Callable[[PartitionRuntime[ShardT], object], None]
+type EffectHandler[ShardT: StateMachine] = Callable[[PartitionRuntime[ShardT], object], None]
 """Starts an effect of the runtime's shard, and later passes its outcome to the shard as a step."""

@@ -6,7 +6,6 @@ partition: it is loaded from the log when leadership is gained and dropped when 
 
 import asyncio
 from collections.abc import Callable, Iterator
-from typing import Generic
 
 from engine.base.clock import Clock
 from engine.base.errors import OperatingError
@@ -14,9 +13,10 @@ from engine.base.tasks import end_tasks, enter_task
 from engine.coordinator.conditions import CANNOT_CREATE_TOPIC, CANNOT_LOAD
 from engine.coordinator.errors import CoordinatorError
 from engine.coordinator.latest_records import NeedsHistory
-from engine.coordinator.partition_runtime import EffectHandler, PartitionRuntime, Phase, ShardT
+from engine.coordinator.partition_runtime import EffectHandler, PartitionRuntime, Phase
 from engine.coordinator.placement import partition_for
 from engine.coordinator.ports import InternalTopic, RecordLog
+from engine.coordinator.shard import StateMachine
 from engine.wire.error_codes import ErrorCode
 
 LOAD_RETRY_SECONDS = 1.0
@@ -26,7 +26,7 @@ _SERVING = Phase.SERVING
 """Cached, because every request compares it, and an enum lookup is slow."""
 
 
-class CoordinatorRuntime(Generic[ShardT]):
+class CoordinatorRuntime[ShardT: StateMachine]:
     """The shards of one coordinator on one broker.
 
     Call `start` before the first request, and `close` before the log is closed. Use it only from the event

@@ -2,15 +2,12 @@
 
 import heapq
 from collections.abc import Hashable
-from typing import Generic, TypeVar
-
-KeyT = TypeVar("KeyT", bound=Hashable)
 
 REQUEUE_AHEAD_SECONDS = 1.0
 """Postponed entries are requeued this much early, so that the caller is not woken for each of them."""
 
 
-class Timers(Generic[KeyT]):
+class Timers[KeyT: Hashable]:
     """A set of deadlines, in seconds of the caller's monotonic clock, with sortable keys.
 
     Heartbeats postpone a deadline far more often than one expires, so postponing only updates a dict. The

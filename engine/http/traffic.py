@@ -1,7 +1,7 @@
 """ASGI middleware that counts requests in the shard's `TrafficTable`. The User-Agent header is the client ID."""
 
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from engine.http.audited import USER
 from engine.http.paths import COPIES
@@ -12,7 +12,6 @@ from engine.security.session import ANONYMOUS, Principal
 if TYPE_CHECKING:
     from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-T = TypeVar("T")
 _REQUEST = "engine.traffic"
 """Scope key of the `_Request`."""
 
@@ -31,7 +30,7 @@ def counted(build: Callable[[], ASGIApp], table: TrafficTable, service: str) -> 
     return build_counted
 
 
-async def timed(scope: Scope, work: Awaitable[T]) -> T:
+async def timed[T](scope: Scope, work: Awaitable[T]) -> T:
     """Await `work`, and charge its event loop time to the request. Each task of a request needs this once."""
     request = scope.get(_REQUEST)
     result: T = await (work if request is None else request.timed(work))

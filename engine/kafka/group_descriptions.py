@@ -1,7 +1,7 @@
 """Shared response building for ConsumerGroupDescribe, ShareGroupDescribe and StreamsGroupDescribe."""
 
 from collections.abc import Callable, Iterable, Mapping, Sized
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Protocol
 
 from engine.coordinator.groups.modern.partitions import by_topic
 from engine.kafka.context import RequestContext
@@ -39,9 +39,6 @@ class GroupDescriptionFields(Protocol):
     def members(self) -> Sized: ...
 
 
-_D = TypeVar("_D", bound=GroupDescriptionFields)
-
-
 def assignment(partitions: Partitions, context: RequestContext) -> dict[str, object]:
     """Return an assignment as response fields, with topic names. Deleted topics are omitted."""
     topics = []
@@ -52,12 +49,12 @@ def assignment(partitions: Partitions, context: RequestContext) -> dict[str, obj
     return {"topic_partitions": topics}
 
 
-async def describe_groups(
+async def describe_groups[D: GroupDescriptionFields](
     request: ConsumerGroupDescribeRequest | ShareGroupDescribeRequest | StreamsGroupDescribeRequest,
     context: RequestContext,
-    describe: Callable[[str], _D],
-    topics: Callable[[_D], Iterable[str]],
-    details: Callable[[_D], Mapping[str, object]],
+    describe: Callable[[str], D],
+    topics: Callable[[D], Iterable[str]],
+    details: Callable[[D], Mapping[str, object]],
 ) -> Mapping[str, object]:
     """Describe the requested groups. `topics` returns a group's topics, and `details` the fields specific to
     its type.
@@ -68,7 +65,7 @@ async def describe_groups(
             return OPERATIONS_NOT_REQUESTED
         return context.permissions.operations(GROUP_OPERATIONS, Resource.GROUP, group_id)
 
-    def group(description: _D) -> dict[str, object]:
+    def group(description: D) -> dict[str, object]:
         error, message = description.error, description.message
         if not all(
             context.permissions.require(Operation.DESCRIBE, Resource.TOPIC, name)

@@ -6,7 +6,7 @@ others. Responses that grow with the cluster also wait for their turn in the `La
 """
 
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from engine.base.pace import Pacer
 from engine.base.tasks import enter_task
@@ -56,8 +56,6 @@ _LISTINGS = _LOCAL_LISTINGS | {
 }
 """APIs whose responses can be far larger than their requests."""
 
-T = TypeVar("T")
-
 
 class Rows:
     """A lazy response array whose elements are built during encoding, by applying `row` to each position of
@@ -77,7 +75,7 @@ class Rows:
         return len(self._columns[0])
 
     def __iter__(self) -> Iterator[object]:
-        return map(self._row, *self._columns)
+        return map(self._row, *self._columns, strict=False)
 
 
 async def take_turn(context: RequestContext) -> None:
@@ -108,7 +106,7 @@ class ResponsePacer(Pacer):
             await take_turn(self._context)
         await super().spend(cost)
 
-    async def each(self, items: Iterable[T]) -> AsyncIterator[T]:
+    async def each[T](self, items: Iterable[T]) -> AsyncIterator[T]:
         """Iterate over `items`, which must not change, at a cost of one each."""
         for item in items:
             yield item

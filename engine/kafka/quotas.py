@@ -11,7 +11,6 @@ evaded.
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
-from typing import TypeVar
 
 from engine.base.rates import WINDOW_S, WINDOWS, TokenBucket, WindowedRate
 from engine.kafka.conditions.throttling import QUOTA_EXCEEDED, quota_exceeded
@@ -46,9 +45,6 @@ TYPES = {
     CONNECTION_CREATION_RATE: "connection_quota",
 }
 """The metric name of each quota type. The first three match Redpanda's."""
-
-
-M = TypeVar("M", bound="Meter")
 
 
 class Meter:
@@ -215,7 +211,9 @@ class ClientQuotas:
         )
         return meters
 
-    def _meter(self, limit: str, kind: type[M], quota: EffectiveQuota | None, now: float) -> M | None:
+    def _meter[M: Meter](
+        self, limit: str, kind: type[M], quota: EffectiveQuota | None, now: float
+    ) -> M | None:
         if quota is None:
             return None
         meter = self._meters.get((limit, quota.scope))

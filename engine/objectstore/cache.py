@@ -17,7 +17,6 @@ import resource
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from typing import TypeVar
 
 from engine.base.bounded import BoundedDict
 from engine.base.conditions import RECENT_S, Kind
@@ -43,7 +42,6 @@ TOUCH_INTERVAL_S = 60.0
 """Minimum interval between updates of a file's mtime, which preserves the LRU order across restarts."""
 PART = ".part"
 
-T = TypeVar("T")
 
 Download = Callable[[str, int, int], AsyncIterator[Buffer]]
 """Streams an object range, given (key, first byte, length), in chunks of any size. Raises `StoreError`."""
@@ -141,7 +139,7 @@ class ObjectCache:
     def files(self) -> int:
         return len(self._stored)
 
-    async def run(self, work: Callable[[], T]) -> T:
+    async def run[T](self, work: Callable[[], T]) -> T:
         """Run `work`, such as reading a piece, on one of the cache's threads."""
         return await asyncio.get_running_loop().run_in_executor(self._threads, work)
 

@@ -21,7 +21,7 @@ from datetime import timedelta
 from functools import cached_property
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from uuid import uuid4
 
 from engine.base import platform
@@ -31,8 +31,6 @@ from engine.config.cluster_config import bucket_directory
 from engine.config.extras import how_to_install
 from engine.config.storage_providers import AZURE, DIRECTORY, S3, Provider, service_provider
 from engine.objectstore.errors import BucketUnusable, ConditionalWriteUnsupported, ObjectMissing, StoreError
-
-T = TypeVar("T")
 
 PART_BYTES = 8 << 20
 """Larger objects are uploaded in parts of this size."""

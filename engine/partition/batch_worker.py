@@ -14,7 +14,6 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from engine.wire.compression import (
     DECOMPRESSED_BYTES_MAX,
@@ -34,7 +33,6 @@ LOOP_DECOMPRESSED_BYTES_MAX = 256 * 1024
 
 _logger = logging.getLogger("engine.partition")
 
-T = TypeVar("T")
 
 Work = Callable[["DecompressionBuffer"], object]
 Done = Callable[[object], None]
@@ -136,7 +134,7 @@ class BatchWorker:
         if idle:
             self._wake.release()
 
-    async def run(self, owner: object, work: Callable[[DecompressionBuffer], T]) -> T:
+    async def run[T](self, owner: object, work: Callable[[DecompressionBuffer], T]) -> T:
         future: asyncio.Future[T] = asyncio.get_running_loop().create_future()
 
         def guarded(buffer: DecompressionBuffer) -> Callable[[], None]:

@@ -86,7 +86,9 @@ class AbortedTransactions:
     def take_from(self, offset: int) -> list[AbortedTransaction]:
         """Remove and return the entries whose markers are at or after `offset`."""
         at = bisect_left(self._markers, offset)
-        taken = list(map(AbortedTransaction, self._producers[at:], self._firsts[at:], self._markers[at:]))
+        taken = list(
+            map(AbortedTransaction, self._producers[at:], self._firsts[at:], self._markers[at:], strict=False)
+        )
         for column in self._columns():
             del column[at:]
         return taken

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable
 from contextlib import aclosing
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from engine.base.tasks import end_tasks
 from engine.proxy.records import CONTROL
@@ -15,7 +15,6 @@ if TYPE_CHECKING:
 
 SEND_SECONDS_MAX = 60.0
 """Timeout for sending a response or one chunk of a stream; slower clients are disconnected."""
-T = TypeVar("T")
 
 
 class ClientDisconnected(Exception):
@@ -41,7 +40,7 @@ class Stream(NamedTuple):
     """Must be called once, when the stream ends."""
 
 
-async def while_connected(receive: Receive, work: Coroutine[object, object, T]) -> T:
+async def while_connected[T](receive: Receive, work: Coroutine[object, object, T]) -> T:
     """Await `work`, but cancel it and raise `ClientDisconnected` if the client disconnects. The body must have been read."""
 
     async def wait_for_disconnect() -> None:

@@ -1,7 +1,7 @@
 """The interfaces through which the proxy accesses the broker and the cluster."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 from uuid import UUID
 
 from engine.client.reader import Records
@@ -10,8 +10,6 @@ from engine.proxy.sessions import Login
 from engine.security.acls import Operation, Resource
 from engine.wire.api_keys import ApiKey
 from engine.wire.records import NewRecord
-
-T = TypeVar("T")
 
 
 class Client(NamedTuple):
@@ -72,7 +70,7 @@ class Quotas(Protocol):
         """Charge fetched bytes."""
         ...
 
-    async def timed(self, client: Client, work: Callable[[], Awaitable[T]]) -> T:
+    async def timed[T](self, client: Client, work: Callable[[], Awaitable[T]]) -> T:
         """Run `work` after any delay imposed by the request quota, and return its result."""
         ...
 

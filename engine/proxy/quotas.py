@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from engine.kafka.context import Services
 from engine.kafka.quotas import ClientMeters
@@ -12,7 +11,6 @@ from engine.proxy.ports import Client
 from engine.security.session import session_of
 from engine.wire.api_keys import ApiKey
 
-T = TypeVar("T")
 NO_LIMIT = 1 << 62
 
 
@@ -53,7 +51,7 @@ class ProxyQuotas:
         if throttle is not None:
             throttle.fetched(size, self._meters(throttle, client), self._services.clock.monotonic())
 
-    async def timed(self, client: Client, work: Callable[[], Awaitable[T]]) -> T:
+    async def timed[T](self, client: Client, work: Callable[[], Awaitable[T]]) -> T:
         """Run `work` after any throttle delay, and charge its loop time to the request quota."""
         throttle, clock = self._services.throttle, self._services.clock
         meter = None if throttle is None else self._meters(throttle, client).request

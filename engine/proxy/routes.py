@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, TypeAlias
 from urllib.parse import quote
 
 from starlette.requests import Request
@@ -39,7 +39,6 @@ ON_LOOP_BYTES_MAX = 64 << 10
 RECORD_BYTES = 100
 """Overhead of a record in a response, beyond its value."""
 
-T = TypeVar("T")
 Endpoint: TypeAlias = Callable[[Request, bytes], Coroutine[object, object, Response | Stream | None]]
 
 
@@ -208,7 +207,7 @@ class Endpoints:
         size = sum(len(record.value or b"") + RECORD_BYTES for _, records in fetched for record in records)
         return Response(200, await self._run_codec(request, size, serialize), form.value)
 
-    async def _run_codec(self, request: Request, size: int, work: Callable[[], T]) -> T:
+    async def _run_codec[T](self, request: Request, size: int, work: Callable[[], T]) -> T:
         """Run `work` inline if `size` is small, or else in a thread, one request at a time and fairly among clients."""
         if size <= ON_LOOP_BYTES_MAX:
             return work()

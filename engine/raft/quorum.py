@@ -1,13 +1,10 @@
 """Majority arithmetic."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import TypeVar
 
 from engine.model.ids import NodeId
 from engine.raft.entries import Position
 from engine.raft.integrity import Integrity
-
-Known = TypeVar("Known", int, Position)
 
 
 def majority(voters: int) -> int:
@@ -15,7 +12,7 @@ def majority(voters: int) -> int:
     return voters // 2 + 1
 
 
-def reached(values: Iterable[Known]) -> Known:
+def reached[Known: (int, Position)](values: Iterable[Known]) -> Known:
     """Return the largest value that a majority has reached. `values` has one per voter, and is not empty."""
     ordered = sorted(values, reverse=True)
     return ordered[len(ordered) // 2]

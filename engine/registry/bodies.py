@@ -4,7 +4,7 @@ import asyncio
 import json
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
 from starlette.requests import Request
 
@@ -40,7 +40,6 @@ _TYPES = (
     "application/vnd.schemaregistry+json",
     "application/vnd.schemaregistry.json",
 )
-_Item = TypeVar("_Item")
 CONTENT_TYPES = (*_TYPES, "application/json", "application/octet-stream")
 
 
@@ -243,7 +242,7 @@ def deleted_only(request: Request) -> bool:
     return flag(request, "deletedOnly") or flag(request, "deleted_only")
 
 
-def page(request: Request, items: Sequence[_Item]) -> list[_Item]:
+def page[Item](request: Request, items: Sequence[Item]) -> list[Item]:
     """Apply the `offset` and `limit` parameters; a limit that is not positive means none. Raises `RegistryError`."""
     offset, limit = _integer(request, "offset"), _integer(request, "limit")
     if offset < 0:

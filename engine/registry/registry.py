@@ -7,7 +7,7 @@ write.
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from engine.base.nesting import NestedTooDeeply, check_depth
 from engine.registry import conditions, errors, reordered
@@ -43,7 +43,6 @@ from engine.registry.table import Table
 from engine.schemas.source import Source
 
 LATEST = -1
-_Result = TypeVar("_Result")
 
 
 class SchemaRequest(NamedTuple):
@@ -584,9 +583,9 @@ def _imported(
     )
 
 
-def _permanent_deletion(
-    table: Table, subject: str, versions: Sequence[Version], result: _Result
-) -> Decision[_Result]:
+def _permanent_deletion[Result](
+    table: Table, subject: str, versions: Sequence[Version], result: Result
+) -> Decision[Result]:
     """Decide the permanent deletion of versions; deleting the last one removes all records of the subject."""
     entries: list[Entry] = [table.highest_ids(), *(Deleted(subject, each.version) for each in versions)]
     tombstone_keys = [key for each in versions for key in table.foreign_keys(Version, subject, each.version)]
@@ -596,13 +595,13 @@ def _permanent_deletion(
     return _decision(table, result, entries, subject, tombstone_keys)
 
 
-def _decision(
+def _decision[Result](
     table: Table,
-    result: _Result,
+    result: Result,
     entries: Sequence[Entry],
     emptied_subject: str | None,
     tombstone_keys: Sequence[bytes] = (),
-) -> Decision[_Result]:
+) -> Decision[Result]:
     """Build a decision. `emptied_subject` is a subject whose last version is deleted, and whose settings are deleted with it."""
     settings = [
         (kind, kind(emptied_subject, None))

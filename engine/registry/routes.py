@@ -27,7 +27,6 @@ from engine.registry.model import (
     qualified,
 )
 from engine.registry.registry import Registry, SchemaRequest, find
-from engine.registry.store import Result
 from engine.registry.table import Table
 from engine.security.acls import Operation
 
@@ -438,7 +437,7 @@ class Endpoints:
         return subject
 
 
-async def _confirming_denial(request: Request, authorize: Callable[[], Awaitable[Result]]) -> Result:
+async def _confirming_denial[T](request: Request, authorize: Callable[[], Awaitable[T]]) -> T:
     """Run `authorize`, and after a denial again with current permissions: they may have just been granted."""
     try:
         return await authorize()

@@ -9,7 +9,7 @@ even if the broker crashes. The topic is read only on demand.
 import asyncio
 import secrets
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 from uuid import UUID
 
 from engine.base.errors import OperatingError
@@ -33,10 +33,8 @@ REPLAY_SLICE_RECORDS, REPLAY_SLICE_BYTES = 200, 256 << 10
 """Records and bytes replayed before yielding to the event loop."""
 CHANGE_IDS_MAX = 1_000
 
-Result = TypeVar("Result")
 
-
-class Decision(NamedTuple, Generic[Result]):
+class Decision[Result](NamedTuple):
     """The outcome of a request: its result, and the records to write before returning it."""
 
     result: Result
@@ -146,7 +144,7 @@ class Store:
         while len(self._change_ids) > CHANGE_IDS_MAX:
             del self._change_ids[next(iter(self._change_ids))]
 
-    async def change(
+    async def change[Result](
         self,
         decide: Callable[[Table], Awaitable[Decision[Result]]],
         before_write: Callable[[], Awaitable[None]] | None = None,
@@ -175,7 +173,7 @@ class Store:
         finally:
             self._changing.release()
 
-    async def _change_with_retries(
+    async def _change_with_retries[Result](
         self, decide: Callable[[Table], Awaitable[Decision[Result]]], deadline: float
     ) -> Result:
         in_doubt: dict[bytes, Result] = {}
@@ -225,7 +223,7 @@ class Store:
                 )
             await asyncio.sleep(RETRY_S * secrets.randbelow(100) / 100)
 
-    async def _try_append(self, offset: int, decision: Decision[Result], change_id: bytes) -> bool:
+    async def _try_append[Result](self, offset: int, decision: Decision[Result], change_id: bytes) -> bool:
         if self._topic.identity() is None:
             await self._topic.create()
         headers = (

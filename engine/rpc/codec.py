@@ -14,19 +14,15 @@
 import struct
 from collections.abc import Callable, Iterable
 from json import dumps
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 
 from engine.rpc.errors import MalformedMessage
 from engine.rpc.frame import Payload
 
-T = TypeVar("T")
-Integers = TypeVar("Integers", bound=Iterable[int])
-Fields = TypeVar("Fields", bound=tuple[Any, ...])
 
-
-class Codec(Generic[T]):
+class Codec[T]:
     """An encoder and a decoder for one message type."""
 
     __slots__ = ("_decode", "encode")
@@ -45,7 +41,9 @@ class Codec(Generic[T]):
             raise MalformedMessage(str(error) or type(error).__name__) from error
 
 
-def packed(make: Callable[..., Fields], layout: str, *, data: bool = False) -> Codec[Fields]:
+def packed[Fields: tuple[Any, ...]](
+    make: Callable[..., Fields], layout: str, *, data: bool = False
+) -> Codec[Fields]:
     """Return a codec for a named tuple with a `struct` layout. With `data`, its last field holds the
     remaining bytes.
     """
@@ -61,7 +59,7 @@ def packed(make: Callable[..., Fields], layout: str, *, data: bool = False) -> C
     return Codec(encode, decode)
 
 
-def packed_rows(make: Callable[..., Fields], layout: str) -> Codec[list[Fields]]:
+def packed_rows[Fields: tuple[Any, ...]](make: Callable[..., Fields], layout: str) -> Codec[list[Fields]]:
     """Return a codec for a list of named tuples, encoded as consecutive rows."""
     row = struct.Struct(layout)
     return Codec(
@@ -70,7 +68,7 @@ def packed_rows(make: Callable[..., Fields], layout: str) -> Codec[list[Fields]]
     )
 
 
-def integers(make: Callable[[Iterable[int]], Integers]) -> Codec[Integers]:
+def integers[Integers: Iterable[int]](make: Callable[[Iterable[int]], Integers]) -> Codec[Integers]:
     """Return a codec for a tuple of integers. `make` is `tuple` or a named tuple's `_make`."""
     return Codec(
         lambda message: (" ".join(map(str, message)).encode(),),
@@ -78,7 +76,7 @@ def integers(make: Callable[[Iterable[int]], Integers]) -> Codec[Integers]:
     )
 
 
-def json(kind: type[T]) -> Codec[T]:
+def json[T](kind: type[T]) -> Codec[T]:
     """Return a JSON codec for any type that `msgspec` supports."""
     encoder, decoder = msgspec.json.Encoder(uuid_format="hex"), msgspec.json.Decoder(kind)
 
@@ -91,7 +89,7 @@ def json(kind: type[T]) -> Codec[T]:
     return Codec(encode, decoder.decode)
 
 
-def or_none(codec: Codec[T]) -> Codec[T | None]:
+def or_none[T](codec: Codec[T]) -> Codec[T | None]:
     """Wrap a codec so that an empty payload represents None."""
     return Codec(
         lambda message: () if message is None else codec.encode(message),

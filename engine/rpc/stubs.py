@@ -9,7 +9,7 @@ The connection stays open, because its framing is intact.
 
 import logging
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from engine.rpc.codec import Codec
 from engine.rpc.errors import MalformedMessage, PeerTooOld
@@ -20,9 +20,6 @@ if TYPE_CHECKING:
     from engine.rpc.network import Network, RpcNetwork
 
 logger = logging.getLogger("engine.rpc")
-
-Request = TypeVar("Request")
-Response = TypeVar("Response")
 
 
 class MethodStub:
@@ -43,7 +40,7 @@ class MethodStub:
             raise PeerTooOld(f"node {node_id} runs a release that does not know {self.name}")
 
 
-class OneWay(MethodStub, Generic[Request]):
+class OneWay[Request](MethodStub):
     """A method without a response. Its messages may be lost."""
 
     def __init__(self, number: int, message: Codec[Request], *, since: int = VERSION_MIN) -> None:
@@ -72,7 +69,7 @@ class OneWay(MethodStub, Generic[Request]):
         network.on_message(self.number, receive)
 
 
-class Call(MethodStub, Generic[Request, Response]):
+class Call[Request, Response](MethodStub):
     """A request-response method."""
 
     def __init__(

@@ -1,24 +1,22 @@
 """A cache of parsed schemas, because each new version may be compared with all earlier ones in both directions."""
 
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from engine.schemas.source import Source
 
 TEXT_BYTES_MAX = 4 << 20
 """Limit on the total text of cached schemas; the parsed form takes about thirty times as much."""
-_Loaded = TypeVar("_Loaded")
 
 
-class SchemaCache(Generic[_Loaded]):
+class SchemaCache[Loaded]:
     """An LRU cache around `load`, bounded by the size of the schema texts."""
 
-    def __init__(self, load: Callable[[Source], _Loaded]) -> None:
+    def __init__(self, load: Callable[[Source], Loaded]) -> None:
         self._load = load
-        self._cache: dict[Source, _Loaded] = {}
+        self._cache: dict[Source, Loaded] = {}
         self._bytes = 0
 
-    def __call__(self, source: Source) -> _Loaded:
+    def __call__(self, source: Source) -> Loaded:
         """Return the parsed schema, loading it on a cache miss."""
         if source in self._cache:
             schema = self._cache.pop(source)

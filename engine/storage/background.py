@@ -9,13 +9,10 @@ import logging
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TypeVar
 
 from engine.base.os_conditions import report_cause
 from engine.storage.error_policy import Action, Operation, action_for
 from engine.storage.errors import StorageError
-
-T = TypeVar("T")
 
 logger = logging.getLogger(__name__)
 
@@ -31,11 +28,11 @@ class Background:
         self._retries: dict[Callable[[], Awaitable[None]], None] = {}
         self._retrying = asyncio.Lock()
 
-    def run(self, work: Callable[[], T]) -> Awaitable[T]:
+    def run[T](self, work: Callable[[], T]) -> Awaitable[T]:
         """Run `work` on the sync thread, after the jobs already queued."""
         return self._loop.run_in_executor(self._executor, work)
 
-    def run_metadata(self, work: Callable[[], T]) -> Awaitable[T]:
+    def run_metadata[T](self, work: Callable[[], T]) -> Awaitable[T]:
         """Run `work`, which syncs nothing, on the metadata thread, after the jobs already queued."""
         return self._loop.run_in_executor(self._metadata, work)
 

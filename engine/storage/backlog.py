@@ -1,11 +1,8 @@
 """Spreads a periodic job's visits to changed logs, so that its cost follows the bytes written and not the number of logs."""
 
 from collections.abc import Callable, Iterable
-from typing import Generic, TypeVar
 
 from engine.storage.config import KIB
-
-T = TypeVar("T")
 
 VISITS_MIN = 64
 """Up to this many changed logs are all visited in the next round."""
@@ -14,7 +11,7 @@ ROUNDS_MAX = 10
 BYTES_PER_VISIT = 4 * KIB
 
 
-class Backlog(Generic[T]):
+class Backlog[T]:
     """The changed logs that one job has yet to visit, longest waiting first."""
 
     def __init__(self, take_changed: Callable[[], Iterable[T]], written_bytes: Callable[[], int]) -> None:

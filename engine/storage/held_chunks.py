@@ -8,7 +8,7 @@ import threading
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from engine.base.errors import invariant
 from engine.storage.chunk import Chunk, FlushedLog
@@ -16,7 +16,6 @@ from engine.storage.disk import Disk
 from engine.storage.open_files import OpenFiles
 from engine.storage.wal_frame import Entry
 
-AnyLog = TypeVar("AnyLog", bound=FlushedLog)
 LOGS_MAX = 8
 """The maximum number of logs with held chunks. Each needs a sync of its own, and that many run at once."""
 
@@ -75,7 +74,7 @@ class HeldChunks:
         if chunks := self.of(log, upto):
             self.release(log, chunks)
 
-    def sync(self, logs: Collection[AnyLog]) -> list[tuple[AnyLog, OSError]]:
+    def sync[AnyLog: FlushedLog](self, logs: Collection[AnyLog]) -> list[tuple[AnyLog, OSError]]:
         """Sync and release the chunks of these logs, and return the failures. Not on the loop."""
         holding = [log for log in logs if log in self.by_log]
         errors = self._disk.begin_syncs([partial(self._sync, log) for log in holding])() if holding else []

@@ -9,12 +9,10 @@ from collections import Counter, deque
 from collections.abc import Callable, Hashable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from engine.base.errors import EngineError
 from engine.storage.errors import StorageError
-
-T = TypeVar("T")
 
 THREADS = 4
 CLIENT_THREADS_MAX = 2
@@ -55,14 +53,14 @@ class Readers:
         self._running: Counter[Hashable] = Counter()
         self._waiters: Counter[Hashable] = Counter()
 
-    def run(self, client: Hashable, work: Callable[[], T]) -> asyncio.Future[T]:
+    def run[T](self, client: Hashable, work: Callable[[], T]) -> asyncio.Future[T]:
         """Run `work` on a thread in the client's turn. Cancelling the future drops work that has not started."""
         done: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         self._queues.setdefault(client, deque()).append((work, done))
         self._start_next()
         return done
 
-    async def when_cached(self, client: Hashable, read: Callable[[], T]) -> T:
+    async def when_cached[T](self, client: Hashable, read: Callable[[], T]) -> T:
         """Return `read()`, loading whatever it misses. It must be safe to repeat after `NotCached`.
 
         Raises the errors of `read`, and `OSError` or `StorageError` if loading fails.

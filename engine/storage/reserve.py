@@ -12,7 +12,6 @@ recovery, and for the controller and checkpoints, which an operator needs to del
 import os
 import threading
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from engine.model.topic_name import INTERNAL_TOPICS
 from engine.storage.config import MIB
@@ -25,8 +24,6 @@ _STEP_BYTES = 2 * MIB
 PROTECTED_FROM_CLIENTS = 1.0
 PROTECTED_FROM_GROUPS = 0.5
 """The share of the reserve that clients' records and coordinators' records, respectively, may not use."""
-
-T = TypeVar("T")
 
 
 def protected_share(topic: str) -> float:
@@ -129,7 +126,7 @@ class ReservedDisk:
             finally:
                 self.plain.close(handle)
 
-    def _retry_with_reserve(self, work: Callable[[], T], protected: float = 0.0) -> T:
+    def _retry_with_reserve[T](self, work: Callable[[], T], protected: float = 0.0) -> T:
         while True:
             try:
                 return work()

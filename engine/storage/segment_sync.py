@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from engine.storage.error_policy import write_error
 from engine.storage.errors import StorageError
@@ -12,9 +12,6 @@ from engine.storage.segment import Segment
 PARALLEL_FROM = 256
 """The number of logs from which syncs run in parallel, in a third of the time but with 15 % more CPU."""
 _THREADS = 16
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 class Unsynced(NamedTuple):
@@ -54,7 +51,7 @@ def sync_files(log: Log, unsynced: Iterable[Unsynced], *, paced: bool = False) -
         log.syncs.run(disk.sync, file.fd)
 
 
-def sync_each(sync: Callable[[T], R], logs: Sequence[T]) -> list[R]:
+def sync_each[T, R](sync: Callable[[T], R], logs: Sequence[T]) -> list[R]:
     """Return `sync(log)` for each log. With many logs the calls run in parallel, so that the file system can
     merge their commits.
     """

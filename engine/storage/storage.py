@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from typing import TypeVar, cast
+from typing import cast
 
 from engine.base.agenda import ChangeFeed
 from engine.base.clock import Clock, stamp_ms
@@ -82,7 +82,6 @@ AGE_KEY = "age"
 CRASHES_KEY = "crashes"
 """Keys in the checkpoint, which older releases preserve."""
 
-T = TypeVar("T")
 logger = logging.getLogger(__name__)
 
 
@@ -445,11 +444,11 @@ class Storage:
             done.result()
         write_clean_marker(self.disk, self.directory, self.checkpointer.number)
 
-    def in_background(self, work: Callable[[], T]) -> Awaitable[T]:
+    def in_background[T](self, work: Callable[[], T]) -> Awaitable[T]:
         """Run `work` on the background thread, after what is queued there."""
         return self.context.background.run(work)
 
-    def read_in_background(self, work: Callable[[], T]) -> Awaitable[T]:
+    def read_in_background[T](self, work: Callable[[], T]) -> Awaitable[T]:
         """Run `work`, which only reads files, on a reader thread: it does not wait for syncs."""
         return self.context.files.readers.run(self, work)
 

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from math import inf
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from uuid import UUID
 from zlib import crc32
 
@@ -83,10 +83,7 @@ class Spillover(NamedTuple):
         return self.name.last_offset + 1
 
 
-Entry = TypeVar("Entry", bound=Segment | Spillover)
-
-
-def find(entries: Sequence[Entry], offset: int) -> Entry | None:
+def find[Entry: Segment | Spillover](entries: Sequence[Entry], offset: int) -> Entry | None:
     """Return the segment or spillover that contains `offset`."""
     at = bisect_right(entries, offset, key=lambda entry: entry.base_offset) - 1
     return entries[at] if at >= 0 and offset < entries[at].next_offset else None
@@ -115,7 +112,7 @@ def _follows_in_time(entry: Segment | Spillover, following: Segment | Spillover)
     return following.max_timestamp > entry.max_timestamp and (following.base_timestamp > 0 or is_same_log)
 
 
-def time_candidates(entries: Sequence[Entry], timestamp: int) -> list[Entry]:
+def time_candidates[Entry: Segment | Spillover](entries: Sequence[Entry], timestamp: int) -> list[Entry]:
     """Return the entries that may have a record at or after `timestamp` (ms), in order."""
     candidates = []
     written_before = inf
@@ -413,7 +410,7 @@ def _object_names(segment: Segment) -> tuple[str, ...]:
     return (name, f"{name}.index", *((f"{name}.tx",) if segment.aborted_bytes else ()))
 
 
-def _entries_from(entries: tuple[Entry, ...], offset: int) -> tuple[Entry, ...]:
+def _entries_from[Entry: Segment | Spillover](entries: tuple[Entry, ...], offset: int) -> tuple[Entry, ...]:
     return entries[bisect_right(entries, offset, key=lambda entry: entry.next_offset) :]
 
 

@@ -15,7 +15,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
-from typing import TypeVar
 from uuid import UUID
 
 from engine.base.conditions import Kind
@@ -54,7 +53,6 @@ RENEW_RETRY_S = 3_600.0
 """Delay after a failed renewal."""
 GRACE_S = 1.0
 """Delay before plaintext connections close: the request that required TLS may have arrived on one."""
-_Result = TypeVar("_Result")
 
 
 class BrokerTls:
@@ -466,7 +464,7 @@ class BrokerTls:
         return node_uri(*identity)
 
     @staticmethod
-    async def _in_thread(work: Callable[[], _Result]) -> _Result:
+    async def _in_thread[Result](work: Callable[[], Result]) -> Result:
         try:
             return await asyncio.to_thread(work)
         except InvalidCertificate as fault:

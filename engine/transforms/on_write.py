@@ -180,7 +180,7 @@ def _merge(batch: Batch, outputs: Sequence[Output]) -> bytearray:
         for record in iter_records(pack_batch(each.records, each.record_count, codec=0, timestamp_ms=0))
     )
     try:
-        return rebuild_batch(header, map(_replace, iter_records(batch), results))
+        return rebuild_batch(header, map(_replace, iter_records(batch), results, strict=False))
     except DecodeError:
         raise _Rejected("returned malformed records") from None
 

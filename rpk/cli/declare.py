@@ -2,15 +2,17 @@
 
 from collections.abc import Callable
 from inspect import Parameter, Signature, get_annotations
-from typing import Annotated, Any, TypeVar, cast
+from typing import Annotated, Any, cast
 
 import typer
 from typer.core import TyperCommand, TyperOption
 
-CommandT = TypeVar("CommandT", bound=TyperCommand)
 
-
-def command_of(function: Callable[..., None], cls: type[CommandT], **settings: Any) -> CommandT:  # noqa: ANN401 - passed to typer
+def command_of[CommandT: TyperCommand](
+    function: Callable[..., None],
+    cls: type[CommandT],
+    **settings: Any,  # noqa: ANN401 - passed to typer
+) -> CommandT:
     """Return the command that typer builds from `function`, without typer's own help and completion options."""
     # typer would evaluate postponed annotations, and so construct every option, four times.
     function.__annotations__ = get_annotations(function, eval_str=True)

@@ -6,7 +6,7 @@ with connect(run) as admin:
 
 import time
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
 from rpk.client import unknown_outcome
@@ -67,7 +67,6 @@ _EXPECTED = {
 
 Json = Any
 """A decoded JSON value."""
-V = TypeVar("V")
 
 _silent_by_settings: WeakKeyDictionary[Settings, set[str]] = WeakKeyDictionary()
 """The addresses whose last request timed out. A command's later clients try them last."""
@@ -234,7 +233,7 @@ class AdminClient:
         """GET from all addresses concurrently, and return the response or error of each."""
         return self.call_each(lambda address: self.request("GET", path, address=address))
 
-    def call_each(self, call: Callable[[str], V]) -> dict[str, V | RpkError]:
+    def call_each[V](self, call: Callable[[str], V]) -> dict[str, V | RpkError]:
         """Call `call(address)` for all addresses concurrently, and return the result or error of each.
 
         An address whose last request from this client timed out gets that error again, without a second wait.

@@ -5,15 +5,11 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from itertools import zip_longest
-from typing import TypeVar
 
 from rpk.out.errors import RpkError
 
 THREADS_MAX = 128
 """More than the shards of a large host, so that a silent host costs one timeout and does not delay the others."""
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 
 def alternating_hosts(addresses: Iterable[str]) -> list[str]:
@@ -24,7 +20,7 @@ def alternating_hosts(addresses: Iterable[str]) -> list[str]:
     return [address for turn in zip_longest(*by_host.values()) for address in turn if address is not None]
 
 
-def fan_out(keys: Iterable[K], call: Callable[[K], V]) -> dict[K, V | RpkError]:
+def fan_out[K, V](keys: Iterable[K], call: Callable[[K], V]) -> dict[K, V | RpkError]:
     """Call `call` concurrently for each distinct key, and return the results or errors in the order of `keys`.
 
     `call` must have its own timeout. An exception other than RpkError is raised once all calls have ended.

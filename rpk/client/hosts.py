@@ -1,13 +1,11 @@
 """Grouping of brokers by host. Each shard of a host is a broker; any other broker is a host of its own."""
 
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from rpk.client.admin import Json
-
-T = TypeVar("T")
 
 
 class Host(NamedTuple):
@@ -55,7 +53,7 @@ class Hosts:
         """Return the broker's host, or None if it is the only broker there."""
         return self._by_node.get(node)
 
-    def group(self, items: Iterable[T], node_of: Callable[[T], int]) -> list[list[T]]:
+    def group[T](self, items: Iterable[T], node_of: Callable[[T], int]) -> list[list[T]]:
         """Group items by the host of their broker, in the order of first appearance."""
         groups: dict[Host | int, list[T]] = {}
         for item in items:

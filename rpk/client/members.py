@@ -1,6 +1,6 @@
 """Discovery of each broker's Admin API address, for routes that report only on the responding broker."""
 
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.admin import SILENT
 from rpk.client.fan_out import fan_out
@@ -22,8 +22,6 @@ if TYPE_CHECKING:
 ADDRESSES_HINT = setting_fix(
     "list every broker's Admin API in {}; save it with rpk profile set", "admin.hosts=HOST:PORT,…"
 )
-
-V = TypeVar("V")
 
 
 class Member(NamedTuple):
@@ -83,7 +81,7 @@ def reachable_hosts(brokers: Sequence[Json], configured: Iterable[str]) -> dict[
     }
 
 
-def call_members(
+def call_members[V](
     selected: Iterable[Member], call: Callable[[Member], V]
 ) -> tuple[dict[int, V], dict[int, RpkError]]:
     """Call `call` concurrently for the brokers that have an address. Return the results and the errors, by id."""

@@ -4,7 +4,6 @@ import math
 import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
-from typing import TypeVar
 
 from rpk.client.deadline import Deadline
 from rpk.out.errors import RpkError
@@ -13,10 +12,8 @@ from rpk.out.output import NOT_SHOWN
 PAUSE_S = 0.1
 PAUSE_MAX_S = 1.0
 
-T = TypeVar("T")
 
-
-def retry(
+def retry[T](
     attempt: Callable[[], T],
     action: str,
     deadline: Deadline,

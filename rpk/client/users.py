@@ -4,7 +4,7 @@ Apache Kafka has only the latter. It receives only salted passwords, and cannot 
 has a given password.
 """
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from rpk.client import admin
 from rpk.client.admin_errors import NO_CREDENTIALS
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from rpk.client.kafka.protocol import Message
     from rpk.config.run import Run
 
-T = TypeVar("T")
 
 MECHANISMS = {"SCRAM-SHA-256": 1, "SCRAM-SHA-512": 2}
 """Name → number in the Kafka API."""
@@ -138,7 +137,7 @@ class Users:
 
         return self._call(by_admin, by_kafka)
 
-    def _call(self, by_admin: Callable[[AdminClient], T], by_kafka: Callable[[KafkaClient], T]) -> T:
+    def _call[T](self, by_admin: Callable[[AdminClient], T], by_kafka: Callable[[KafkaClient], T]) -> T:
         run = self._run
         if self._kafka_only:
             with kafka.connect(run) as other:

@@ -4,7 +4,7 @@ This module uses named tuples because every command imports it, and importing `d
 """
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from rpk.config.durations import parse_duration
 from rpk.config.endpoints import Endpoint, host_port, parse_endpoint, parse_host_port
@@ -22,8 +22,6 @@ SECRET_SHOWN = "[REDACTED]"
 OAUTHBEARER = "OAUTHBEARER"
 GSSAPI = "GSSAPI"
 MECHANISMS = ("SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN", OAUTHBEARER, GSSAPI)
-
-T = TypeVar("T")
 
 
 class Value(NamedTuple):
@@ -335,7 +333,7 @@ class Settings:
         is_redundant = any(each.https for each in parsed) and self._tls(f"{api}.tls.") is not None
         return tuple(each.host_port if is_redundant and not each.path else each.address for each in parsed)
 
-    def _parsed(self, key: str, parse: Callable[[str, int], T], default_port: int) -> T:
+    def _parsed[T](self, key: str, parse: Callable[[str, int], T], default_port: int) -> T:
         try:
             return parse(self.text(key), default_port)
         except ConfigError as error:

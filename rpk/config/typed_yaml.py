@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cached_property
 from types import UnionType
-from typing import Annotated, Any, NamedTuple, TypeVar, Union, get_args, get_origin
+from typing import Annotated, Any, NamedTuple, Union, get_args, get_origin
 
 import msgspec
 from msgspec import inspect
@@ -22,7 +22,6 @@ from rpk.config.scalars import as_bool, as_int, as_text
 from rpk.out.errors import ConfigError
 from rpk.system import files
 
-T = TypeVar("T")
 Steps = tuple[str | int, ...]
 """The keys and list indexes that lead to a value."""
 _MESSAGE_MAX = 4000
@@ -66,7 +65,7 @@ class Document:
         is_marker = bool(marker) and not rest[:1].strip()
         return is_marker and all(line.lstrip()[:1] in ("", "#") for line in rest.split("\n"))
 
-    def decode(self, model: type[T]) -> T:
+    def decode[T](self, model: type[T]) -> T:
         """Decode the document as `model`. Raises ConfigError for the first invalid value.
 
         With `problems`, an invalid field gets its default, and an invalid list item or required field is None.

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Mapping
 from functools import cache
-from typing import Any, Literal, TypeVar, get_type_hints
+from typing import Any, Literal, get_type_hints
 
 import msgspec
 from starlette.requests import ClientDisconnect, Request
@@ -33,8 +33,6 @@ READS_MAX, TAILS_MAX = 12, 32
 USER_READS_MAX, USER_TAILS_MAX = 4, 4
 _STATUS_BY_NAME = {"LOGIN_REQUIRED": 401, "TOKEN_REQUIRED": 401, "TOO_LARGE": 413, "TOO_MANY_LOGINS": 429}
 _STATUS_BY_EXIT_CODE = {2: 400, 3: 503, 4: 403, 5: 404, 70: 500}
-
-T = TypeVar("T")
 
 
 class _Envelope(Params, frozen=True):
@@ -262,7 +260,7 @@ async def _body(request: Request, bytes_max: int) -> bytes:
     return bytes(body)
 
 
-def _decode(data: bytes, kind: type[T]) -> T:
+def _decode[T](data: bytes, kind: type[T]) -> T:
     try:
         check_depth(data)
         return msgspec.json.decode(data, type=kind)
@@ -270,7 +268,7 @@ def _decode(data: bytes, kind: type[T]) -> T:
         raise UsageError("the request is invalid", cause=str(error)) from error
 
 
-def _operation(
+def _operation[T](
     table: Mapping[str, Callable[[Call, Any], T]], request: Request, raw: bytes
 ) -> tuple[Callable[[Call, Any], T], Params]:
     operation = table.get(request.path_params["name"])

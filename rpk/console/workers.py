@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import TypeVar
 
 import msgspec
 from starlette.responses import Response
@@ -20,7 +19,6 @@ logger = logging.getLogger(__name__)
 SEND_S = 30.0
 """The send timeout, after which a browser that does not read its stream is disconnected."""
 
-T = TypeVar("T")
 Events = Generator[Mapping[str, object] | None]
 """The events of a streaming operation. It yields at least every second (None without an event), so that it
 can be canceled.
@@ -52,7 +50,7 @@ class Workers:
         self._per_user_max = per_user_max or admitted_max
         self._admitted: Counter[str | None] = Counter()
 
-    def run(self, work: Callable[[], T]) -> asyncio.Future[T]:
+    def run[T](self, work: Callable[[], T]) -> asyncio.Future[T]:
         """Start `work` and return its future. Raises TransientError, without starting it, if the pool is full."""
         self._admit(None)
         future = self._on_thread(work)
@@ -109,7 +107,7 @@ class Workers:
     def _release(self, user: str | None) -> None:
         self._admitted -= Counter([user])  # also removes the users without work
 
-    def _on_thread(self, work: Callable[[], T]) -> asyncio.Future[T]:
+    def _on_thread[T](self, work: Callable[[], T]) -> asyncio.Future[T]:
         return asyncio.get_running_loop().run_in_executor(self._pool, work)
 
 

@@ -1,6 +1,6 @@
 """Cluster data for a debug bundle: Admin API reports, and topics and groups from the Kafka API."""
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from rpk.client.kafka.configs import BROKER, TOPIC
 from rpk.client.kafka.model import EARLIEST, LATEST
@@ -13,7 +13,6 @@ if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
     from rpk.config.run import Run
 
-K = TypeVar("K")
 BROKER_TIMEOUT_S = 10.0
 """Timeout of a request to one broker."""
 CONDITIONS = "conditions"
@@ -40,7 +39,7 @@ def broker(run: Run, address: str) -> AdminClient:
     return connect_to(run, [address], min(BROKER_TIMEOUT_S, run.timeout_s(BROKER_TIMEOUT_S)))
 
 
-def responses(
+def responses[K](
     run: Run, address: str, keys: Iterable[K], send: Callable[[AdminClient, K], object]
 ) -> Iterator[tuple[K, object]]:
     """Yield each key with its response or error. Stop after a retryable error, such as an unresponsive broker."""

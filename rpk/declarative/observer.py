@@ -3,7 +3,7 @@
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import islice
-from typing import Any, TypeVar
+from typing import Any
 
 from engine.model.topic_properties import IMPORT_SOURCE
 from rpk.client import admin, registry, registry_acls
@@ -45,8 +45,6 @@ _INTERNAL_TOPIC = re.compile(r"__|_schemas$|_redpanda\.|_confluent[-_]")
 _BUNDLED_ONLY = "broker_overrides"
 """A property that Redpanda lacks. Redpanda may omit a property that was set to its default from the set ones."""
 
-T = TypeVar("T")
-
 
 class Unsupported(OperationFailed):
     """The cluster does not support this kind of object, as opposed to failing to respond."""
@@ -61,7 +59,7 @@ def is_denial(error: object) -> bool:
     )
 
 
-def batches(items: Iterable[T]) -> Iterator[list[T]]:
+def batches[T](items: Iterable[T]) -> Iterator[list[T]]:
     """Split into lists that fit into one request."""
     iterator = iter(items)
     while batch := list(islice(iterator, BATCH)):
@@ -107,7 +105,7 @@ class Observer:
     def _kafka(self) -> KafkaClient:
         return kafka.connect(self._run, timeout_s=REQUEST_S)
 
-    def _optional(self, api: Api, read: Callable[[], T]) -> T:
+    def _optional[T](self, api: Api, read: Callable[[], T]) -> T:
         """Call `read`, raising Unsupported if the API is absent at its default address. A configured address
         must respond.
         """
@@ -120,14 +118,14 @@ class Observer:
                 ) from error
             raise
 
-    def _admin(self, read: Callable[[admin.AdminClient], T]) -> T:
+    def _admin[T](self, read: Callable[[admin.AdminClient], T]) -> T:
         def connected() -> T:
             with admin.connect(self._run, timeout_s=REQUEST_S) as client:
                 return read(client)
 
         return self._optional(ADMIN, connected)
 
-    def _registry(self, read: Callable[[RegistryClient], T]) -> T:
+    def _registry[T](self, read: Callable[[RegistryClient], T]) -> T:
         def connected() -> T:
             with registry.connect(self._run) as client:
                 return read(client)

@@ -4,7 +4,7 @@ import copy
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from engine.security.authority import CertifiedKey
 from rpk.client import admin
@@ -30,8 +30,6 @@ from rpk.security.rollout.logins import adopt_initial_authentication
 from rpk.security.rotate_password import rotate
 from rpk.system.polling import wait_until
 from rpk.system.program import program
-
-T = TypeVar("T")
 
 TEST_TOPIC = "rpk-bootstrap-proof"
 TEST_VALUE = "it works"
@@ -353,7 +351,7 @@ def _tls_values(ca_file: str) -> dict[str, str]:
     }
 
 
-def _retry(attempt: Callable[[], T], expected: tuple[type[RpkError], ...]) -> T:
+def _retry[T](attempt: Callable[[], T], expected: tuple[type[RpkError], ...]) -> T:
     """Repeat `attempt` for up to `SETTLE_S` while it raises an error that a starting cluster is expected to cause."""
     return retry(
         attempt,

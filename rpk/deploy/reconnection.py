@@ -1,7 +1,6 @@
 """Steps on a host that continue after a lost SSH connection."""
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from rpk.config.run import Run
 from rpk.deploy.host_setup import STEP_S, HostSetup, wait_active
@@ -9,14 +8,14 @@ from rpk.deploy.servers import Server
 from rpk.system.polling import Polling
 from rpk.system.remote import ConnectionLost, Remote
 
-T = TypeVar("T")
-
 RECONNECT_S = 120.0
 PAUSE_S = 2.0
 _LOOK = 'echo "$(systemctl is-active redpanda) $(systemctl show --property MainPID --value redpanda)"'
 
 
-def reconnecting(run: Run, host: Remote, step: Callable[[], T], resume: Callable[[], T] | None = None) -> T:
+def reconnecting[T](
+    run: Run, host: Remote, step: Callable[[], T], resume: Callable[[], T] | None = None
+) -> T:
     """Run `step`. If the connection is lost, try `resume`, by default `step`, until the host responds again.
 
     Raises ConnectionLost after `RECONNECT_S`.

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from engine.security.founding import AUTHORITY_VARIABLE, UUID_VARIABLE
 from rpk.config.node_check import DATA_DIRECTORY
@@ -24,9 +24,6 @@ from rpk.system.installation import DIRECTORY, LAUNCHER
 from rpk.system.mounts import parse_mounts
 from rpk.system.remote import Remote
 from rpk.tune.parameters import BALLAST_NAME
-
-T = TypeVar("T")
-Target = TypeVar("Target")
 
 CONFIG = "/etc/redpanda/redpanda.yaml"
 FIRST_PROPERTIES = "/etc/redpanda/.bootstrap.yaml"
@@ -258,7 +255,7 @@ def seed_host(seed: object) -> str:
     return str(inner.get("address") if isinstance(inner, dict) else inner)
 
 
-def run_on_all(targets: Iterable[Target], action: Callable[[Target], T]) -> list[T]:
+def run_on_all[Target, T](targets: Iterable[Target], action: Callable[[Target], T]) -> list[T]:
     """Run `action` for all hosts concurrently; raise the first failure once all have finished."""
     with ThreadPoolExecutor(HOSTS_AT_ONCE) as pool:
         running = [pool.submit(action, target) for target in targets]

@@ -2,14 +2,12 @@
 
 import time
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeVar
 
 from rpk.config.run import Run
 from rpk.out.errors import RpkError
 from rpk.out.progress import Progress
 from rpk.out.tables import ADDED, UNCHANGED, Column, Table
 
-T = TypeVar("T")
 Step = tuple[str, Callable[[], object]]
 
 RESUME_HINT = "run the same command again to resume"
@@ -37,7 +35,7 @@ class Stages:
         finally:
             self._progress = None
 
-    def do(self, name: str, stage: Callable[[], T]) -> T:
+    def do[T](self, name: str, stage: Callable[[], T]) -> T:
         """Run and time one stage, and return its result."""
         started_s = time.monotonic()
         if self._progress is not None:

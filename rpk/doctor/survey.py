@@ -1,6 +1,6 @@
 """The cluster as the client-side checks see it, what they had to leave out, and their shared wording."""
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from rpk.client.kafka.configs import TOPIC
 from rpk.client.kafka.silent_brokers import BrokerSilent
@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from rpk.client.kafka.model import Partition, TopicPartition
     from rpk.client.kafka.single_attempt import SingleAttemptClient
 
-K = TypeVar("K")
 Configs = dict[str, str | None]
 
 REQUEST_TIMEOUT_S = 3.0
@@ -53,7 +52,7 @@ class Survey:
         if not any(each.finding == subject for each in self.omissions):
             self.omissions.append(not_checked(area, subject, reason))
 
-    def omit_errors(self, area: str, subject: str, results: Mapping[K, object]) -> None:
+    def omit_errors[K](self, area: str, subject: str, results: Mapping[K, object]) -> None:
         """Omit `subject` if a result is an error, unless the item was deleted or its broker is known to be silent:
         such brokers have one entry for all checks.
         """
@@ -61,7 +60,7 @@ class Survey:
             if isinstance(each, RpkError) and not isinstance(each, NotFound | BrokerSilent):
                 self.omit(area, subject, each)
 
-    def limit(self, area: str, noun: str, items: Sequence[K], count_max: int) -> Sequence[K]:
+    def limit[K](self, area: str, noun: str, items: Sequence[K], count_max: int) -> Sequence[K]:
         """Return the first `count_max` items, and record the rest as not checked."""
         if len(items) > count_max:
             subject = f"{len(items) - count_max} of {len(items)} {noun}"

@@ -7,12 +7,8 @@ classes.
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-    from typing import TypeVar
 
     from rpk.out.fix import Fix
-
-    K = TypeVar("K")
-    T = TypeVar("T")
 
 
 class RpkError(Exception):
@@ -165,13 +161,13 @@ EXIT_CODES: Sequence[tuple[int, str]] = (
 """The meaning of each exit status, for `rpk help exit-codes` and rpk-exit-codes(7)."""
 
 
-def result_or_raise(result: T | RpkError) -> T:
+def result_or_raise[T](result: T | RpkError) -> T:
     """Return one item's result from a batch request, or raise its error."""
     if isinstance(result, RpkError):
         raise result
     return result
 
 
-def results_or_raise(results: Mapping[K, T | RpkError]) -> dict[K, T]:
+def results_or_raise[K, T](results: Mapping[K, T | RpkError]) -> dict[K, T]:
     """Return the results of a batch request, or raise its first error."""
     return {key: result_or_raise(each) for key, each in results.items()}

@@ -34,4 +34,4 @@ def setting_fix(text: str, *settings: str) -> Fix:
 def shell_fix(text: str, *commands: str) -> Fix:
     """Return advice to run shell commands. `text` has ``{}`` in place of each."""
     first, *rest = text.split("{}", len(commands))
-    return Fix(first + "".join(map(str.__add__, commands, rest)), shell=commands)
+    return Fix(first + "".join(map(str.__add__, commands, rest, strict=False)), shell=commands)

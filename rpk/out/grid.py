@@ -60,7 +60,7 @@ class Grid:
         yield from map(self._line, zip_longest(*wrapped_cells, fillvalue=""))
 
     def _line(self, row: Row) -> str:
-        return (" " * PADDING).join(map(pad, row, self._widths)).rstrip(" ")
+        return (" " * PADDING).join(map(pad, row, self._widths, strict=False)).rstrip(" ")
 
 
 def unwrapped(names: Row, rows: Sequence[Row], width: int) -> Grid | None:
@@ -78,7 +78,7 @@ def fit(names: Row, rows: Sequence[Row], width: int) -> Grid | None:
     one_line_headers = [cells(name) for name in names]
     stacked = [max(map(cells, _stack(name, 1))) for name in names]
     two_line_headers = [next(at for at in count(1) if len(_stack(name, at)) <= 2) for name in names]
-    two_line_headers = list(map(max, two_line_headers, stacked))
+    two_line_headers = list(map(max, two_line_headers, stacked, strict=False))
     for share, headers in product((1.0, FITTING_FRACTION), (one_line_headers, two_line_headers, stacked)):
         widths = _padded(
             [

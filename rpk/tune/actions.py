@@ -6,7 +6,7 @@ Actions are plain data: `rpk.tune.executors` performs them and `rpk.tune.records
 import re
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from typing import ClassVar, Generic, Self, TypeVar
+from typing import ClassVar, Self
 
 from rpk.out.wording import counted
 from rpk.tune.facts.files import FileText
@@ -14,7 +14,6 @@ from rpk.tune.facts.state_file import HEAD, parse_state
 from rpk.tune.irq.irqbalance_file import describe_bans
 from rpk.tune.irq.masks import format_mask, parse_mask
 
-Value = TypeVar("Value")
 QueueCounts = tuple[int, int, int]
 """A NIC's queue counts: (combined, rx, tx)."""
 
@@ -71,7 +70,7 @@ class Companion:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Change(Generic[Value]):
+class Change[Value]:
     """The base class of actions: a change of one target from `old` to `new`."""
 
     kind: ClassVar[str]
@@ -108,7 +107,7 @@ class Change(Generic[Value]):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PathChange(Change[Value]):
+class PathChange[Value](Change[Value]):
     """A change of something that has a path."""
 
     path: str

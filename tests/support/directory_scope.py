@@ -6,15 +6,14 @@ scope would stop it earlier, but needs `__init__.py` files.
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
-Server = TypeVar("Server")
 _RUNNING = pytest.StashKey[dict[str | None, Any]]()
 
 
-def shared_in_directory(
+def shared_in_directory[Server](
     request: pytest.FixtureRequest, start: Callable[[], AbstractContextManager[Server]]
 ) -> Server:
     """Return the calling fixture's server. It starts on first use and stops when the worker leaves the test's directory.

@@ -4,7 +4,7 @@ import logging
 import re
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
@@ -30,7 +30,6 @@ POLLED_EXPIRY_S = 30.0
 """A kind that expires sooner than this is a state that a periodic check reports again and again."""
 _SETS_PROPERTY = re.compile(r"rpk cluster config set (\w+)")
 _RESOURCES = {"topic": Resource.TOPIC, "group": Resource.GROUP, "transactional_id": Resource.TRANSACTIONAL_ID}
-_T = TypeVar("_T")
 
 logger = logging.getLogger(__name__)
 
@@ -90,9 +89,9 @@ class ClusterConditions:
     async def _local_history(self) -> list[ConditionPeriod]:
         return self._ended()
 
-    async def _query(
-        self, method: Call[None, _T], local: Callable[[], Awaitable[_T]], node: int
-    ) -> _T | None:
+    async def _query[T](
+        self, method: Call[None, T], local: Callable[[], Awaitable[T]], node: int
+    ) -> T | None:
         if node == self._controller.node_id:
             return await local()
         if not self._controller.is_running(node):

@@ -17,7 +17,6 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TypeVar
 
 from engine.base.conditions import Kind
 from engine.base.errors import OperatingError
@@ -36,7 +35,6 @@ from engine.rpc.network import RpcNetwork
 from engine.storage.errors import StorageError
 from engine.storage.readers import NotCached
 
-T = TypeVar("T")
 _BatchBefore = Callable[[int], tuple[int, int, int] | None]
 logger = logging.getLogger(__name__)
 
@@ -197,7 +195,7 @@ class MetadataCheck:
                 f"here, and this data directory may hold the only copy of some topics and records; {PROCEDURE}"
             )
 
-    async def _when_cached(self, read: Callable[[_BatchBefore], T]) -> T:
+    async def _when_cached[T](self, read: Callable[[_BatchBefore], T]) -> T:
         """Return `read(batch_before)` once the batches that it needs are cached, or have proved unreadable."""
         readers = self._log.partition.log.context.files.readers
         try:

@@ -6,7 +6,6 @@ Each stays pending until the controller leader has carried it out.
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Generic, TypeVar
 from uuid import UUID
 
 from msgspec import Struct
@@ -77,11 +76,10 @@ KINDS = (
     _drop_kind(name="table_drop_begun", type=TableDropBegun),
     _drop_kind(name="table_drop_finished", type=TableDropFinished),
 )
-Begun = TypeVar("Begun", PurgeBegun, TableDropBegun)
 
 
 @dataclass(slots=True)
-class Pending(Generic[Begun]):
+class Pending[Begun: (PurgeBegun, TableDropBegun)]:
     """The pending work of one kind, by topic id. Modified only by `replay`."""
 
     begun: type[Begun]

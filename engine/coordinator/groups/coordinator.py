@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, 
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from uuid import UUID, uuid4
 
 from engine.base.clock import Clock
@@ -71,7 +71,6 @@ from engine.wire.error_codes import ErrorCode
 
 _log = logging.getLogger(__name__)
 
-ResponseT = TypeVar("ResponseT")
 
 LIST_TOPICS_BACKOFF_SECONDS = 5.0
 """The delay between attempts to list the cluster's topics."""
@@ -176,7 +175,7 @@ class GroupCoordinator:
                 return ErrorCode.COORDINATOR_NOT_AVAILABLE
         return ErrorCode.NONE
 
-    async def _request(
+    async def _request[ResponseT](
         self,
         group_id: str,
         kind: type[ResponseT],

@@ -6,15 +6,11 @@ unrelated transactions may be open.
 
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
-from typing import TypeVar
 
 from engine.coordinator.groups.records import StagedKey, StagedOffset
 from engine.model.ids import TopicPartition
 
 Staged = dict[StagedKey, StagedOffset]
-KeyT = TypeVar("KeyT", bound=Hashable)
-OuterT = TypeVar("OuterT", bound=Hashable)
-InnerT = TypeVar("InnerT", bound=Hashable)
 
 _NONE: Mapping[StagedKey, StagedOffset] = {}
 
@@ -109,13 +105,15 @@ class InFlightStagedKeys:
         return frozenset([key.partition for key in self.keys_of(group_id)])
 
 
-def _count_down(counter: Counter[KeyT], key: KeyT) -> None:
+def _count_down[KeyT: Hashable](counter: Counter[KeyT], key: KeyT) -> None:
     counter[key] -= 1
     if not counter[key]:
         del counter[key]
 
 
-def _remove(index: dict[OuterT, dict[InnerT, Staged]], outer: OuterT, inner: InnerT, key: StagedKey) -> None:
+def _remove[OuterT: Hashable, InnerT: Hashable](
+    index: dict[OuterT, dict[InnerT, Staged]], outer: OuterT, inner: InnerT, key: StagedKey
+) -> None:
     """Remove `key` from a two-level index, and prune empty levels."""
     staged = index[outer][inner]
     del staged[key]

@@ -7,7 +7,6 @@ loop's thread.
 
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -35,8 +34,6 @@ from engine.coordinator.transactions.messages import (
 from engine.coordinator.transactions.shard import TransactionShard
 from engine.model.ids import TopicPartition
 from engine.wire.error_codes import ErrorCode
-
-ProducerRequestT = TypeVar("ProducerRequestT", InitRequest, EndRequest)
 
 MarkerSender = Callable[[WriteMarkers, int], Awaitable[Mapping[TopicPartition, MarkerOutcome]]]
 """Writes (markers, coordinator epoch), and returns the outcome for each partition."""
@@ -146,7 +143,7 @@ class TransactionCoordinator:
         except CoordinatorError as error:
             return ProducerResponse(error=error.code)
 
-    async def _request_with_producer_id(
+    async def _request_with_producer_id[ProducerRequestT: (InitRequest, EndRequest)](
         self,
         runtime: PartitionRuntime[TransactionShard],
         step: Callable[[int, ProducerRequestT], None],

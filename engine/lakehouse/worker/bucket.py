@@ -11,15 +11,13 @@ from functools import cache
 from io import BytesIO
 from pathlib import Path
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import Any
 
 from pyiceberg.io import FileIO, InputFile, InputStream, OutputFile, OutputStream
 
 from engine.lakehouse.worker.locations import object_key
 from engine.objectstore.errors import ObjectMissing
 from engine.objectstore.store import ObjectStore, StoreSettings
-
-T = TypeVar("T")
 
 TIMEOUT_S = 60.0
 
@@ -42,7 +40,7 @@ class Bucket(FileIO):  # type: ignore[misc]  # the library's types are not looke
         self._store = ObjectStore(settings)
         self._loop = _shared_loop()
 
-    def _run(self, work: Coroutine[Any, Any, T]) -> T:
+    def _run[T](self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
     def key(self, location: str) -> str:

@@ -6,9 +6,6 @@ Types that refer to each other can expand a schema of a few lines into millions 
 import sys
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, replace
-from typing import TypeVar
-
-T = TypeVar("T")
 
 DEPTH_MAX = 32
 """Maximum nesting depth of structs, lists and maps."""
@@ -45,7 +42,7 @@ class Nesting:
         return replace(self, levels_left=self.levels_left - 1)
 
 
-def expanded(columns: Callable[[Nesting], T]) -> T:
+def expanded[T](columns: Callable[[Nesting], T]) -> T:
     """Return the result of `columns` for the deepest expansion within the limits. The top level is always expanded."""
 
     def attempt(levels: int, count: int) -> T | None:

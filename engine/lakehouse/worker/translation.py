@@ -3,7 +3,7 @@
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache, partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import pyarrow as pa
 
@@ -22,7 +22,6 @@ SCHEMAS_MAX = 1_000
 SCHEMA_MISSING = "schema not found"
 DATA = "data"
 """The subfield of the `redpanda` column that holds a value's own field named `redpanda`."""
-_Item = TypeVar("_Item")
 _TOMBSTONE = Fields(pa.struct([]), {})
 _compiling = threading.Lock()
 """protoc and the warning filters are not thread-safe."""
@@ -179,9 +178,9 @@ def _table(
     return pa.Table.from_arrays(arrays, schema=pa.schema(fields))
 
 
-def _convert_bisecting(
-    items: Sequence[_Item], make: Callable[[Sequence[_Item]], pa.Table]
-) -> tuple[list[pa.Table], list[tuple[_Item, str]]]:
+def _convert_bisecting[Item](
+    items: Sequence[Item], make: Callable[[Sequence[Item]], pa.Table]
+) -> tuple[list[pa.Table], list[tuple[Item, str]]]:
     """Convert items to tables, bisecting on errors such as an overflow. Return the tables and (item, reason) pairs."""
     try:
         return [make(items)], []

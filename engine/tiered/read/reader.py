@@ -8,7 +8,6 @@ import asyncio
 from bisect import bisect_right
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import replace
-from typing import TypeVar
 
 from engine.base.bounded import BoundedDict
 from engine.objectstore.names import RemotePartition
@@ -31,10 +30,8 @@ CACHED_LISTS_MAX = 64
 RESTAMPED_BYTES_MAX = 256 << 10
 """Size limit of a read that is copied to memory to change its epochs, unless its first batch is larger."""
 
-T = TypeVar("T")
 
-
-class _DecodedCache(BoundedDict[str, T]):
+class _DecodedCache[T](BoundedDict[str, T]):
     """A small FIFO cache of decoded objects, by key."""
 
     async def get_or_load(self, key: str, load: Callable[[], Awaitable[T]]) -> T:

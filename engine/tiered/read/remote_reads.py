@@ -12,7 +12,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from engine.objectstore.errors import ManifestError, ObjectMissing, StoreError, TieredError
 from engine.objectstore.names import RemotePartition
@@ -62,7 +62,6 @@ WARN_EVERY_S = 10.0
 STUCK_REPORT_S = 300.0
 """How long a failed read is reported to operators. A consumer that needs the records retries much sooner."""
 
-T = TypeVar("T")
 
 _logger = logging.getLogger("engine.partition")
 
@@ -439,7 +438,7 @@ class ArchivedReads:
             del self._stuck[partition]
         return result
 
-    async def _with_limits(self, partition: Partition, work: Callable[[], Awaitable[T]]) -> T:
+    async def _with_limits[T](self, partition: Partition, work: Callable[[], Awaitable[T]]) -> T:
         """Run `work` within the concurrency limit and timeout. Failures raise a retriable `PartitionError`."""
         try:
             async with asyncio.timeout(TIMEOUT_S), self._slots:

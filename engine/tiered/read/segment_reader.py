@@ -8,7 +8,7 @@ Called on the event loop; the cache's threads scan the batches.
 """
 
 from collections.abc import Awaitable, Callable, Iterator
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from engine.base.bounded import BoundedDict
 from engine.objectstore.cache import Download, ObjectCache, Piece
@@ -26,8 +26,6 @@ INDEXES_MAX = 16
 """Number of cached segment indexes, each at most a few hundred KiB."""
 CURSORS_MAX = 1000
 _INTERVAL_BYTES = 4096
-
-T = TypeVar("T")
 
 
 class SegmentObject(NamedTuple):

@@ -1,7 +1,7 @@
 """The base of the Admin API and Schema Registry clients: addresses, credentials, redirects and failover."""
 
 import threading
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline
 from rpk.client.http.messages import Request, Response, basic_authorization
@@ -18,8 +18,6 @@ if TYPE_CHECKING:
 REDIRECTS_MAX = 5
 GATEWAY_UNAVAILABLE = "GATEWAY_UNAVAILABLE"
 """Error name for a gateway error page that guarantees no change: the request was a read, or was not forwarded (503)."""
-
-T = TypeVar("T")
 
 
 def start_deadline(seconds: float, retry_s: float | None = None) -> Deadline:
@@ -73,7 +71,7 @@ class HttpApi:
         with self._lock:
             self._order = sorted(self._order, key=lambda each: each == address)
 
-    def first(self, send: Callable[[str, bool], T], should_continue: Callable[[RpkError], bool]) -> T:
+    def first[T](self, send: Callable[[str, bool], T], should_continue: Callable[[RpkError], bool]) -> T:
         """Call `send(address, allow_untrusted)` for each address until one responds, starting with the last one
         that did.
 

@@ -10,7 +10,7 @@ responsible, until the deadline. `retry_each` does the same for the items of a b
 
 import threading
 from functools import cached_property
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline
 from rpk.client.fan_out import alternating_hosts
@@ -53,10 +53,6 @@ STALE_AFTER = 3
 """Failed attempts after which metadata is fetched from another broker, because an isolated broker serves
 stale metadata.
 """
-
-T = TypeVar("T")
-K = TypeVar("K")
-V = TypeVar("V")
 
 
 def connect(run: Run, *, timeout_s: float | None = None, deadline: Deadline | None = None) -> KafkaClient:
@@ -371,7 +367,7 @@ class KafkaClient:
             broken.close()
         self._brokers = {}
 
-    def retry(self, attempt: Callable[[], T], action: str) -> T:
+    def retry[T](self, attempt: Callable[[], T], action: str) -> T:
         """Call `attempt` until it succeeds, raises a non-retriable error or the deadline passes.
 
         Nothing is retried if no broker has ever responded.
@@ -407,7 +403,7 @@ class KafkaClient:
             if isinstance(each, RpkError):
                 self.settings.selection.apply_to_error(each)
 
-    def change(
+    def change[T](
         self, send: Callable[[Connection], T], action: str, check: str, *, is_dry_run: bool = False
     ) -> T:
         """`retry` for a change on the controller. `send` may return the errors of its items, in a list or dict.
@@ -428,7 +424,7 @@ class KafkaClient:
         self._select_cluster(items)
         return result
 
-    def retry_each(
+    def retry_each[K, V](
         self,
         keys: Iterable[K],
         send: Callable[[list[K]], Mapping[K, V | RpkError]],

@@ -1,6 +1,6 @@
 """Describe and alter configurations of topics, groups and brokers; altering is always incremental (KIP-339)."""
 
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.leaders import call_brokers
@@ -13,7 +13,6 @@ if TYPE_CHECKING:
     from rpk.client.kafka.connection import Connection
     from rpk.client.kafka.protocol import Message
 
-V = TypeVar("V")
 
 TOPIC = 2
 BROKER = 4
@@ -187,7 +186,7 @@ class Configs:
         attempts.explain(results.values())
         return results
 
-    def _each(
+    def _each[V](
         self,
         kind: int,
         names: Sequence[str],

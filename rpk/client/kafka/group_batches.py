@@ -1,6 +1,6 @@
 """Requests about many groups: batched by coordinator, and sent to all coordinators concurrently."""
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from rpk.client.fan_out import fan_out
 from rpk.client.kafka.errors import broker_error
@@ -13,11 +13,10 @@ if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.protocol import Message
 
-V = TypeVar("V")
 BATCH_GROUPS_MAX = 1000
 
 
-def call_group_coordinators(
+def call_group_coordinators[V](
     client: KafkaClient,
     names: Sequence[str],
     send: Callable[[int, Sequence[str]], Mapping[str, V | RpkError]],

@@ -1,6 +1,6 @@
 """Lookup of leaders and coordinators, and requests to all leaders or all brokers, with retries when one fails."""
 
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.fan_out import fan_out
 from rpk.client.kafka.errors import (
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 
     from rpk.client.kafka.client import KafkaClient
 
-V = TypeVar("V")
 NO_COORDINATOR = -1
 """Placeholder broker id for groups and transactional ids that currently have no coordinator."""
 _KEY_TYPES = {"group": 0, "transactional-id": 1}
@@ -80,7 +79,7 @@ def missing_partitions(
     return {key: error for key, error in errors.items() if not error.retryable}
 
 
-def call_leaders(
+def call_leaders[V](
     client: KafkaClient,
     partitions: Iterable[TopicPartition],
     send: Callable[[int, list[TopicPartition]], Mapping[TopicPartition, V | RpkError]],
@@ -140,7 +139,7 @@ def first_unavailable(*results: Mapping[TopicPartition, object]) -> RpkError | N
     return next((each for each in errors if each.retryable and each.code != UNKNOWN_TOPIC_OR_PARTITION), None)
 
 
-def call_brokers(
+def call_brokers[V](
     client: KafkaClient, send: Callable[[int], V], action: str, brokers: Sequence[int] | None = None
 ) -> dict[int, V | RpkError]:
     """Call `send` concurrently for `brokers` (default: all), and return each broker's result or error.
@@ -167,7 +166,7 @@ def call_brokers(
     return results
 
 
-def call_coordinators(
+def call_coordinators[V](
     client: KafkaClient, state_topic: str, send: Callable[[int], V], action: str
 ) -> dict[int, V | RpkError]:
     """Like `call_brokers`, but first wait for every partition of the coordinators' topic to have a leader.
@@ -195,7 +194,7 @@ def call_coordinators(
     return results if error is None else {**results, NO_COORDINATOR: error}
 
 
-def _call_each(
+def _call_each[V](
     client: KafkaClient, brokers: Iterable[int], send: Callable[[int], V]
 ) -> dict[int, V | RpkError]:
     return fan_out(brokers, lambda node: client.silent_brokers.call(node, send))

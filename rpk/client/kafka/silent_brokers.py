@@ -1,7 +1,7 @@
 """A limit on the time that one command spends on a broker that does not respond."""
 
 import time
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from rpk.out.errors import RpkError, TransientError
 
@@ -9,8 +9,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from rpk.client.kafka.client import KafkaClient
-
-V = TypeVar("V")
 
 
 class BrokerSilent(TransientError):
@@ -39,7 +37,7 @@ class SilentBrokers:
             self._elections_end_s = min((end_s, *self._give_up_at_s.values()))
         return time.monotonic() < self._elections_end_s
 
-    def call(self, node_id: int, send: Callable[[int], V]) -> V:
+    def call[V](self, node_id: int, send: Callable[[int], V]) -> V:
         """Connect to the broker and return `send(node_id)`. Raises BrokerSilent if its time is used up.
 
         The failure that uses it up is still retriable, so that the caller checks once more for a new leader.

@@ -1,6 +1,6 @@
 """A Kafka client without retries, for diagnosing a cluster as it is."""
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from rpk.client.deadline import Deadline
 from rpk.client.kafka.client import KafkaClient
@@ -12,8 +12,6 @@ if TYPE_CHECKING:
 
     from rpk.client.kafka.connection import Connection
     from rpk.client.kafka.model import Broker, Metadata
-
-T = TypeVar("T")
 
 
 class SingleAttemptClient(KafkaClient):
@@ -63,6 +61,6 @@ class SingleAttemptClient(KafkaClient):
             del self._nodes[node_id]
             raise
 
-    def retry(self, attempt: Callable[[], T], action: str) -> T:
+    def retry[T](self, attempt: Callable[[], T], action: str) -> T:
         """Call `attempt` once."""
         return attempt()

@@ -6,7 +6,7 @@ counts as a success.
 """
 
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from rpk.client.kafka.errors import (
     INVALID_PARTITIONS,
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
 _CHECK_HINT = "the change may still have been applied; check with rpk topic list"
 
-V = TypeVar("V")
 _NONE: Mapping[Any, Any] = MappingProxyType({})
 
 
@@ -200,7 +199,7 @@ class Topics:
             done=None if validate_only else (INVALID_PARTITIONS, done),
         )
 
-    def _call_controller(
+    def _call_controller[V](
         self,
         names: Sequence[str],
         send: Callable[[Sequence[str]], Mapping[str, V | RpkError]],

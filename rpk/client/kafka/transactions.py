@@ -1,7 +1,7 @@
 """Transaction requests to transaction coordinators and partition leaders."""
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 from rpk.client.kafka.errors import broker_error
 from rpk.client.kafka.leaders import call_coordinators, call_leaders, find_coordinator, find_leaders
@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from rpk.client.kafka.client import KafkaClient
     from rpk.client.kafka.protocol import Message
 
-V = TypeVar("V")
 _STATE_TOPIC = "__transaction_state"
 _KIND = "transactional-id"
 _FENCE_TIMEOUT_MS = 1
@@ -83,7 +82,9 @@ class Transactions:
 
         return self._from_coordinators(send)
 
-    def _from_coordinators(self, send: Callable[[int], Sequence[V]]) -> tuple[list[V], dict[int, RpkError]]:
+    def _from_coordinators[V](
+        self, send: Callable[[int], Sequence[V]]
+    ) -> tuple[list[V], dict[int, RpkError]]:
         results = call_coordinators(self._client, _STATE_TOPIC, send, "listing transactions")
         errors = {node: result for node, result in results.items() if isinstance(result, RpkError)}
         return [each for one in results.values() if not isinstance(one, RpkError) for each in one], errors

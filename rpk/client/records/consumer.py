@@ -237,7 +237,9 @@ class RecordConsumer(Source):
         # Offsets increase except where another partition starts, so only the end of each increasing run needs
         # checking.
         ends = (
-            [*compress(count(), map(operator.ge, offsets, offsets[1:])), len(records) - 1] if records else []
+            [*compress(count(), map(operator.ge, offsets, offsets[1:], strict=False)), len(records) - 1]
+            if records
+            else []
         )
         for at in ends:
             key = _key(records[at])

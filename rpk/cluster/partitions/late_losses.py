@@ -5,15 +5,12 @@ it known which of its write-cached replicas may have lost records, and so cannot
 """
 
 from collections.abc import Iterable
-from typing import Generic, TypeVar
-
-K = TypeVar("K")
 
 SETTLE_S = 3.0
 """How long a partition must stay listed. Health reports lag, and a moving partition is listed during an election."""
 
 
-class LateLosses(Generic[K]):
+class LateLosses[K]:
     """The partitions that a cluster lists as lost while a recovery waits for leaders."""
 
     def __init__(self) -> None:

@@ -5,7 +5,6 @@ settings are accepted.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeVar
 
 from rpk.client.admin import AdminClient
 from rpk.client.deadline import Deadline
@@ -24,8 +23,6 @@ ACCEPT_TLS, LOGIN = "accept-tls", "user"
 """Names of the steps that change how rpk connects. The first is per broker, as in `accept-tls 0`."""
 VERIFY_COMMANDS = (("topic", "list"), ("security", "user", "list"))
 """The commands that verify a new profile, one per API."""
-
-V = TypeVar("V")
 
 
 class RolloutClients:
@@ -96,7 +93,7 @@ class RolloutClients:
 
     # ---- clients
 
-    def on_all(self, call: Callable[[int], V]) -> list[V]:
+    def on_all[V](self, call: Callable[[int], V]) -> list[V]:
         """Call `call` concurrently with each broker's id. Once all have ended, raise the first error, if any."""
         return [result_or_raise(each) for each in fan_out(self.nodes, call).values()]
 

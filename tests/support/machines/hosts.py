@@ -19,7 +19,6 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from tests.support.brokers.broker import BrokerFailed, BrokerProcess
 from tests.support.waiting import WAIT_SECONDS_MAX
@@ -27,7 +26,6 @@ from tests.support.waiting import WAIT_SECONDS_MAX
 RPK = str(Path(sys.executable).with_name("rpk"))
 TOOLS = ("unshare", "nsenter", "setpriv", "ip")
 KAFKA_PORT, ADMIN_PORT, RPC_PORT = 9092, 9644, 33145
-T = TypeVar("T")
 
 
 def missing() -> str | None:
@@ -195,7 +193,7 @@ class Lan:
         # Network namespaces are per thread, so one thread can act as the client.
         self._outside = ThreadPoolExecutor(1, initializer=partial(_enter, self.namespace.path))
 
-    def from_outside(self, function: Callable[[], T]) -> T:
+    def from_outside[T](self, function: Callable[[], T]) -> T:
         """Call `function` in the client namespace."""
         return self._outside.submit(function).result()
 

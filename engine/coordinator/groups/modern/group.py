@@ -2,9 +2,9 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping
-from typing import Any, Generic, Protocol, Self, TypeAlias, TypeVar
+from typing import Any, Protocol, Self, TypeAlias
 
-from engine.coordinator.groups.modern.member import STATIC_LEAVING_EPOCH, CurrentAssignment, Item, MemberState
+from engine.coordinator.groups.modern.member import STATIC_LEAVING_EPOCH, CurrentAssignment, MemberState
 from engine.coordinator.groups.modern.records import (
     NEVER,
     CurrentKey,
@@ -23,14 +23,11 @@ class _Member(Protocol):
 
 
 CommonKey: TypeAlias = GroupEpochKey | MemberKey | TargetEpochKey | TargetKey | CurrentKey
-MemberT = TypeVar("MemberT", bound=_Member)
-KeyT = TypeVar("KeyT")
-ValueT = TypeVar("ValueT")
 
 _UNASSIGNED: CurrentAssignment[Any] = CurrentAssignment()
 
 
-class ModernGroup(Generic[MemberT, Item]):
+class ModernGroup[MemberT: _Member, Item]:
     """A group's epochs and members, with their target and current assignments of partitions or tasks.
 
     Records are applied without validation, because replaying a compacted log passes through inconsistent
@@ -103,17 +100,14 @@ class ModernGroup(Generic[MemberT, Item]):
         return self.targets.get(member_id, _UNASSIGNED.assigned)
 
 
-def put_or_delete(mapping: dict[KeyT, ValueT], key: KeyT, value: ValueT | None) -> None:
+def put_or_delete[KeyT, ValueT](mapping: dict[KeyT, ValueT], key: KeyT, value: ValueT | None) -> None:
     if value is None:
         mapping.pop(key, None)
     else:
         mapping[key] = value
 
 
-GroupT = TypeVar("GroupT", bound=ModernGroup[Any, Any])
-
-
-class GroupDraft(ABC, Generic[GroupT, KeyT, ValueT]):
+class GroupDraft[GroupT: ModernGroup[Any, Any], KeyT, ValueT](ABC):
     """A copy-on-write view of a stored group. `group` includes all changes so far."""
 
     def __init__(self, stored: GroupT) -> None:
@@ -162,6 +156,3 @@ class GroupDraft(ABC, Generic[GroupT, KeyT, ValueT]):
             self.put(TargetEpochKey(self.group.group_id), None)
         if self.group.epoch:
             self.put(GroupEpochKey(self.group.group_id), None)
-
-
-DraftT = TypeVar("DraftT", bound=GroupDraft[Any, Any, Any])

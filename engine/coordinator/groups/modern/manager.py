@@ -3,9 +3,9 @@
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
-from typing import Generic
+from typing import Any
 
-from engine.coordinator.groups.modern.group import DraftT, GroupT
+from engine.coordinator.groups.modern.group import GroupDraft, ModernGroup
 from engine.coordinator.groups.modern.member import MemberState
 from engine.coordinator.groups.modern.member_timers import MemberTimers
 from engine.coordinator.groups.modern.rounds import Rounds, Step
@@ -21,7 +21,7 @@ def no_op() -> None:
     """Do nothing: the completion callback of a step that has no request waiting."""
 
 
-class ModernGroups(ABC, Generic[GroupT, DraftT]):
+class ModernGroups[GroupT: ModernGroup[Any, Any], DraftT: GroupDraft[Any, Any, Any]](ABC):
     """The manager of a shard's groups of one type. Each group has at most one write in flight (see `Rounds`)."""
 
     _state: ShardState

@@ -2,13 +2,10 @@
 
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import Generic, TypeVar
 
 from msgspec import Struct
 
 from engine.coordinator.groups.classic.member import MemberProtocol
-
-Item = TypeVar("Item")
 
 JOINING_EPOCH = 0
 """The epoch with which a member joins or rejoins."""
@@ -54,7 +51,7 @@ class Subscription(Struct, frozen=True, kw_only=True):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class CurrentAssignment(Generic[Item]):
+class CurrentAssignment[Item]:
     """A member's epoch and current assignment of partitions or tasks.
 
     No item is in `assigned` or `revoking` of two members.

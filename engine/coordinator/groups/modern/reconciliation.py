@@ -5,11 +5,11 @@ two owners.
 from collections.abc import Callable
 
 from engine.coordinator.groups.modern.errors import HeartbeatRejected
-from engine.coordinator.groups.modern.member import CurrentAssignment, Item, MemberState
+from engine.coordinator.groups.modern.member import CurrentAssignment, MemberState
 from engine.wire.error_codes import ErrorCode
 
 
-def check_epoch(current: CurrentAssignment[Item], epoch: int, owned: frozenset[Item] | None) -> None:
+def check_epoch[Item](current: CurrentAssignment[Item], epoch: int, owned: frozenset[Item] | None) -> None:
     """Raise `HeartbeatRejected` (FENCED_MEMBER_EPOCH) if a heartbeat has the wrong epoch. `owned` is the
     member's reported ownership.
     """
@@ -23,7 +23,7 @@ def check_epoch(current: CurrentAssignment[Item], epoch: int, owned: frozenset[I
     )
 
 
-def reconcile(
+def reconcile[Item](
     current: CurrentAssignment[Item],
     *,
     target: frozenset[Item],

@@ -7,7 +7,7 @@ value  int16 version 0 | a message in Kafka's published format
 import struct
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from engine.coordinator.groups.errors import GroupRecordError
 from engine.wire.errors import DecodeError
@@ -77,10 +77,8 @@ _KEYS = {
 }
 """The key codecs, by number of string fields."""
 
-KeyT = TypeVar("KeyT", bound=tuple[str, ...])
 
-
-class RecordKeys(Generic[KeyT]):
+class RecordKeys[KeyT: tuple[str, ...]]:
     """The codec for the record keys of one group type, which are named tuples of one or two strings."""
 
     def __init__(self, kinds: Mapping[int, type[KeyT]]) -> None:

@@ -8,11 +8,11 @@ discarded.
 
 from collections import deque
 from collections.abc import Callable
-from typing import Generic
+from typing import Any
 
 from msgspec import Struct
 
-from engine.coordinator.groups.modern.group import DraftT
+from engine.coordinator.groups.modern.group import GroupDraft
 from engine.coordinator.groups.modern.records import NEVER, GroupEpoch, GroupEpochKey
 from engine.coordinator.groups.purposes import Round, StepCallbacks
 from engine.coordinator.groups.shard_state import ShardState
@@ -22,7 +22,7 @@ WAITING_STEPS_MAX = 20_000
 """The maximum number of steps queued behind a group's write. Further steps are rejected."""
 
 
-class Step(Struct, Generic[DraftT], frozen=True):
+class Step[DraftT: GroupDraft[Any, Any, Any]](Struct, frozen=True):
     """The callbacks that process one request or timeout within a round."""
 
     decide: Callable[[DraftT], Callable[[], None]]
@@ -33,7 +33,7 @@ class Step(Struct, Generic[DraftT], frozen=True):
     """Called after `decide` of all steps in the round, for changes that depend on all of them."""
 
 
-class _StepQueue(Generic[DraftT]):
+class _StepQueue[DraftT: GroupDraft[Any, Any, Any]]:
     """The steps queued behind a group's in-flight write."""
 
     def __init__(self) -> None:
@@ -42,7 +42,7 @@ class _StepQueue(Generic[DraftT]):
         """Whether the write has timed out. Steps are rejected until its outcome is known."""
 
 
-class Rounds(Generic[DraftT]):
+class Rounds[DraftT: GroupDraft[Any, Any, Any]]:
     """The scheduler of rounds for one group type in one shard."""
 
     def __init__(

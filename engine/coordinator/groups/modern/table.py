@@ -2,7 +2,7 @@
 
 import logging
 from collections.abc import Callable, Mapping
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from engine.coordinator.groups.errors import GroupRecordError
 
@@ -12,10 +12,6 @@ _log = logging.getLogger("engine.coordinator.groups.kind_table")
 class _Key(Protocol):
     @property
     def group_id(self) -> str: ...
-
-
-KeyT = TypeVar("KeyT", bound=_Key)
-ValueT = TypeVar("ValueT")
 
 
 class _Group(Protocol):
@@ -29,10 +25,7 @@ class _Group(Protocol):
         ...
 
 
-GroupT = TypeVar("GroupT", bound=_Group)
-
-
-class ModernGroupTable(Generic[KeyT, ValueT, GroupT]):
+class ModernGroupTable[KeyT: _Key, ValueT, GroupT: _Group]:
     """The stored groups of one type on one offsets partition: a pure function of the replayed records."""
 
     def __init__(

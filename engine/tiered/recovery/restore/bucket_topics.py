@@ -4,7 +4,6 @@ import asyncio
 import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeVar
 from uuid import UUID
 
 from engine.controller.tables.state import ClusterState
@@ -21,8 +20,6 @@ from engine.tiered.recovery.mount_markers import mountable
 CONCURRENT_READS = 16
 """Topics, and partitions of each, that are read concurrently."""
 _TOPIC_OBJECT = re.compile(rf"meta/{NAMESPACE}/([^/]+)/([0-9a-f-]{{36}})/([0-9a-f]{{32}})/([^/]+)")
-_In = TypeVar("_In")
-_Out = TypeVar("_Out")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,7 +41,7 @@ class BucketTopic:
     """Why the topic's manifests cannot be read; empty if they can."""
 
 
-async def map_concurrently(work: Callable[[_In], Awaitable[_Out]], values: Iterable[_In]) -> list[_Out]:
+async def map_concurrently[In, Out](work: Callable[[In], Awaitable[Out]], values: Iterable[In]) -> list[Out]:
     """Map `work` over `values`, `CONCURRENT_READS` at a time, and return the results in order. The first error cancels
     the rest.
     """

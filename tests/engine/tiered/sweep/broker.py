@@ -7,7 +7,6 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
-from typing import TypeVar
 from uuid import uuid4
 
 import pytest
@@ -46,8 +45,6 @@ from tests.simulation.cluster.loop import CURRENT, Process, ProcessLoop
 from tests.simulation.cluster.network import Endpoint, Hub
 from tests.simulation.cluster.shard import DATA, _Flusher
 from tests.simulation.cluster.world import SMALL_FILES
-
-T = TypeVar("T")
 
 
 def replace_host(patch: pytest.MonkeyPatch) -> None:
@@ -89,7 +86,7 @@ class Broker:
         self.process.alive = False
         self._disk = self._disk.after_power_cut(lose_all=True)
 
-    async def run(self, work: Awaitable[T]) -> T:
+    async def run[T](self, work: Awaitable[T]) -> T:
         """Await `work` in the broker's process, so that the tasks that it starts end with the broker."""
         return await self.process.run(self._loop.create_task, work)
 
