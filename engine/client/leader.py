@@ -17,7 +17,7 @@ from engine.partition.manager import PartitionManager, archived_upto
 from engine.partition.partition import ACKS_ALL, READ_COMMITTED, Partition
 from engine.partition.record_reads import load_records
 from engine.partition.timer_wheel import TimerWheel
-from engine.rpc.errors import CallRefused, PeerTooOld, PeerUnknown, RpcError
+from engine.rpc.errors import CallRefused, PeerUnknown, RpcError
 from engine.rpc.messages import (
     MAYBE_APPENDED,
     NOT_APPENDED,
@@ -44,7 +44,7 @@ leave capacity for other requests.
 """
 ROUND_TRIP_MS = 2_000
 """Time added to the RPC timeout for the network round trip."""
-_NOT_SENT = (PeerTooOld, PeerUnknown, CallRefused)
+_NOT_SENT = (PeerUnknown, CallRefused)
 
 
 class PartitionLeaders:

@@ -22,7 +22,6 @@ from engine.controller.command_codec import (
 from engine.controller.decisions.commands import Command, RegisterBroker
 from engine.controller.decisions.decision import Decision
 from engine.controller.errors import ControllerError, ControllerTimeout, LeadershipLost, NotController
-from engine.controller.tables.versions import RELAYED_CALLS
 from engine.rpc.errors import CallTimeout, MalformedMessage, PeerUnreachable, RpcError
 from engine.rpc.messages import CommandRequest, CommandResponse
 from engine.rpc.methods import Method
@@ -30,7 +29,6 @@ from engine.rpc.methods import Method
 if TYPE_CHECKING:
     from engine.controller.runtime import Controller
     from engine.rpc.network import RpcNetwork
-    from engine.rpc.stubs import Call
 
 
 BYTES_MAX = 64 * 1024
@@ -75,24 +73,22 @@ class RemoteController:
             )
         if not await self._network.reach(leader):
             raise NotController(f"the controller leader, broker {leader}, is unreachable")
-        return await self._call(leader, Method.SUBMIT_COMMAND, command, timeout_ms)
+        return await self._call(leader, command, timeout_ms)
 
     async def relay(self, command: Command, timeout_ms: int) -> Decision:
         refused = NotController("no reachable broker knows the controller leader")
-        has_relay = self._controller is not None and self._controller.state.features.has(RELAYED_CALLS)
         loop = asyncio.get_running_loop()
         deadline = loop.time() + timeout_ms / 1000
         for node_id in self._neighbors():
             if not await self._network.reach(node_id):
                 continue
-            callee = await self._leader_known_to(node_id) if has_relay else node_id
+            callee = await self._leader_known_to(node_id)
             if callee < 0 or not await self._network.has_route(callee):
                 continue
             if (left_ms := int((deadline - loop.time()) * 1000)) <= 0:
                 break
             try:
-                method = Method.SUBMIT_COMMAND if has_relay else Method.FORWARD_COMMAND
-                return await self._call(callee, method, command, left_ms)
+                return await self._call(callee, command, left_ms)
             except NotController as error:
                 refused = error
         raise refused
@@ -113,17 +109,13 @@ class RemoteController:
         first = {peers[node_id].host: node_id for node_id in sorted(peers, reverse=True)}
         return list(dict.fromkeys((*connected, *first.values())))
 
-    async def _call(
-        self,
-        node_id: int,
-        method: Call[CommandRequest, CommandResponse],
-        command: Command,
-        timeout_ms: int,
-    ) -> Decision:
+    async def _call(self, node_id: int, command: Command, timeout_ms: int) -> Decision:
         encoded = await _run(partial(encode_command, command), takes_long=is_large(command))
         request = CommandRequest(timeout_ms, encoded)
         try:
-            response = await method.call(self._network, node_id, request, timeout_ms=timeout_ms)
+            response = await Method.SUBMIT_COMMAND.call(
+                self._network, node_id, request, timeout_ms=timeout_ms
+            )
         except PeerUnreachable as error:
             raise LeadershipLost(
                 f"the connection to broker {node_id} was lost; the outcome is unknown"

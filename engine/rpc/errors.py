@@ -8,7 +8,6 @@ OperatingError
     ├── CallRefused       a local limit on queued data or in-flight calls was reached
     ├── HelloRefused      the handshake was rejected; `.code` gives the reason
     ├── RemoteError       the peer's handler failed; the message comes from the peer
-    ├── PeerTooOld        the peer's release does not support the method; nothing was sent
     ├── MalformedMessage  a message does not match its type; the connection stays open
     └── ProtocolError     a framing or protocol violation; the connection is closed
 """
@@ -71,14 +70,10 @@ class RemoteError(RpcError):
 
 
 class UnknownMethod(RemoteError):
-    """The peer does not serve the method, because it runs an earlier release."""
+    """The peer does not serve the method, because it is still starting or runs the previous release."""
 
     PAYLOAD_PREFIX = b"unknown method "
     """Part of the wire format."""
-
-
-class PeerTooOld(RpcError):
-    """The peer's release does not know the method."""
 
 
 class MalformedMessage(RpcError):

@@ -12,12 +12,10 @@ The listener reveals its identity only after the proof. It grants access as foll
 |---|---|
 | proves the cluster secret | member |
 | has no node id, and proves the join secret or, if none is set, has a private address | guest: may only bootstrap or join the cluster |
-| proves nothing, while the cluster secret is not yet required (`Secrets.required`) | member, as in releases without secrets |
+| proves nothing, while the cluster secret is not yet required (`Secrets.required`) | member, until a cluster that was stored without a secret has one |
 | any other | rejected |
 
 A cluster that requires logins also checks the address of a guest that proves nothing (`Handlers.check_guest`).
-
-Protocol version 2 has no secrets: WELCOME or REFUSED follows its HELLO directly, according to the same table.
 """
 
 from dataclasses import dataclass, replace
@@ -42,8 +40,6 @@ from engine.rpc.hello import (
 )
 from engine.rpc.secret import NONCE_BYTES, Role, Secrets, prove, transcript, verify_proof
 
-SECRETS_FROM_VERSION = 3
-
 
 class Access(IntEnum):
     """The access level granted to a caller."""
@@ -66,16 +62,14 @@ class HandshakeResult:
 
 
 class CallerHandshake:
-    """The caller's side: send `hello`, then call `on_challenge` (skipped in version 2) and `on_welcome`."""
+    """The caller's side: send `hello`, then call `on_challenge` and `on_welcome`."""
 
     def __init__(self, hello: Hello, secrets: Secrets, nonce: bytes) -> None:
         """`nonce`: 32 fresh random bytes."""
         self._is_member = hello.identity.node_id != NO_NODE
         self._secrets = secrets
-        if hello.version_max >= SECRETS_FROM_VERSION:
-            fields = {**hello.identity.fields, Field.NONCE: nonce}
-            hello = replace(hello, identity=replace(hello.identity, fields=fields))
-        self.hello = encode_hello(hello)
+        fields = {**hello.identity.fields, Field.NONCE: nonce}
+        self.hello = encode_hello(replace(hello, identity=replace(hello.identity, fields=fields)))
         """The payload of the HELLO."""
         self._transcript: bytes | None = None
 
@@ -95,20 +89,17 @@ class CallerHandshake:
     def on_welcome(self, payload: memoryview) -> HandshakeResult:
         """Process a WELCOME. Raises `HelloRefused` if the listener lacks a required proof, or `ProtocolError`."""
         version, peer = decode_welcome(payload)
-        secrets, transcript_hash = self._secrets, self._transcript or b""
+        secrets, transcript_hash = self._secrets, self._transcript
+        if transcript_hash is None:
+            raise ProtocolError("welcome without a challenge")
         proof, join_proof = peer.fields.get(Field.PROOF), peer.fields.get(Field.JOIN_PROOF)
         if self._is_member and secrets.required:
-            if not (
-                self._transcript and verify_proof(proof, secrets.cluster, Role.LISTENER, transcript_hash)
-            ):
+            if not verify_proof(proof, secrets.cluster, Role.LISTENER, transcript_hash):
                 raise HelloRefused(Refusal.SECRET, "it does not have this cluster's secret")
         elif (
             not self._is_member
             and secrets.join
-            and not (
-                self._transcript
-                and verify_proof(join_proof, secrets.join, Role.JOINING_LISTENER, transcript_hash)
-            )
+            and not verify_proof(join_proof, secrets.join, Role.JOINING_LISTENER, transcript_hash)
         ):
             raise HelloRefused(
                 Refusal.SECRET,
@@ -123,9 +114,7 @@ class CallerHandshake:
 
 
 class ListenerHandshake:
-    """The listener's side: call `on_hello`, then `on_proof` if it sent a challenge. Both raise `HelloRefused` or
-    `ProtocolError`.
-    """
+    """The listener's side: call `on_hello`, then `on_proof`. Both raise `HelloRefused` or `ProtocolError`."""
 
     def __init__(
         self, own: Identity, secrets: Secrets, nonce: bytes, *, private: bool, version_max: int = VERSION_MAX
@@ -146,9 +135,7 @@ class ListenerHandshake:
     def on_hello(self, payload: memoryview) -> tuple[Kind, bytes]:
         """Process a HELLO and return the response as (kind, payload)."""
         hello = self.hello = decode_hello(payload)
-        version = negotiate(hello, None, self._version_max)
-        if version < SECRETS_FROM_VERSION:
-            return self._welcome(hello, version, {})
+        negotiate(hello, None, self._version_max)
         if len(hello.identity.fields.get(Field.NONCE, b"")) != NONCE_BYTES:
             raise ProtocolError("hello without a nonce")
         challenge = encode_fields({Field.NONCE: self._nonce})
@@ -159,30 +146,24 @@ class ListenerHandshake:
         """Process a PROOF and return the response as (kind, payload)."""
         if self.hello is None or self._transcript is None or self.result is not None:
             raise ProtocolError("unexpected proof")
-        return self._welcome(
-            self.hello, negotiate(self.hello, None, self._version_max), decode_fields(payload)
-        )
-
-    def _welcome(self, hello: Hello, version: int, proofs: dict[int, bytes]) -> tuple[Kind, bytes]:
-        access = self._access(hello, version, proofs)
-        own, transcript_hash, secrets = Identity(), self._transcript, self._secrets
-        if access is Access.MEMBER:
-            negotiate(hello, self._own, self._version_max)
-            own = self._own
-        if transcript_hash is not None:
-            fields = {**own.fields, Field.ACCESS: bytes([access])}
-            if Field.PROOF in proofs and secrets.cluster and access is Access.MEMBER:
-                fields[Field.PROOF] = prove(secrets.cluster, Role.LISTENER, transcript_hash)
-            if secrets.join and verify_proof(
-                proofs.get(Field.JOIN_PROOF), secrets.join, Role.JOINING_CALLER, transcript_hash
-            ):
-                fields[Field.JOIN_PROOF] = prove(secrets.join, Role.JOINING_LISTENER, transcript_hash)
-            own = replace(own, fields=fields)
+        hello, transcript_hash, secrets = self.hello, self._transcript, self._secrets
+        proofs = decode_fields(payload)
+        access = self._access(hello.identity, proofs, transcript_hash)
+        is_member = access is Access.MEMBER
+        version = negotiate(hello, self._own if is_member else None, self._version_max)
+        own = self._own if is_member else Identity()
+        fields = {**own.fields, Field.ACCESS: bytes([access])}
+        if Field.PROOF in proofs and secrets.cluster and is_member:
+            fields[Field.PROOF] = prove(secrets.cluster, Role.LISTENER, transcript_hash)
+        if secrets.join and verify_proof(
+            proofs.get(Field.JOIN_PROOF), secrets.join, Role.JOINING_CALLER, transcript_hash
+        ):
+            fields[Field.JOIN_PROOF] = prove(secrets.join, Role.JOINING_LISTENER, transcript_hash)
         self.result = HandshakeResult(version=version, access=access, peer=hello.identity)
-        return Kind.WELCOME, encode_welcome(version, own)
+        return Kind.WELCOME, encode_welcome(version, replace(own, fields=fields))
 
-    def _access(self, hello: Hello, version: int, proofs: dict[int, bytes]) -> Access:
-        secrets, transcript_hash, caller = self._secrets, self._transcript or b"", hello.identity
+    def _access(self, caller: Identity, proofs: dict[int, bytes], transcript_hash: bytes) -> Access:
+        secrets = self._secrets
         if (
             verify_proof(proofs.get(Field.PROOF), secrets.cluster, Role.CALLER, transcript_hash)
             or not secrets.required
@@ -196,12 +177,6 @@ class ListenerHandshake:
             caller.cluster_uuid != self._own.cluster_uuid
         ):
             raise HelloRefused(Refusal.CLUSTER, f"it belongs to another cluster, {caller.cluster_uuid}")
-        if version < SECRETS_FROM_VERSION:
-            raise HelloRefused(
-                Refusal.SECRET,
-                f"it speaks version {version} of the protocol between brokers, which has no cluster secret: run the "
-                "same release as the other brokers",
-            )
         raise HelloRefused(Refusal.SECRET, "it does not have this cluster's secret")
 
     def _guest(self, proofs: dict[int, bytes], transcript_hash: bytes) -> Access:

@@ -7,13 +7,11 @@ proofs.
 
 A joining broker sends an all-zero cluster uuid and node id -1 until it knows them.
 
-Version 3 added tagged fields: ``tag u8, length u16, value``, in tag order (`Field`). Unknown tags are skipped
-and version 2 ignores all fields, so a new field needs no new version.
+Fields are tagged: ``tag u8, length u16, value``, in tag order (`Field`). Unknown tags are skipped, so a new
+field needs no new version.
 
-A connection uses the highest version that both sides support (`negotiate`); `RpcNetwork.version_of` reports
-it to message encoders. Each release supports its own version and the previous one, which allows rolling
-upgrades. New message types, and fields inserted into existing ones, are sent only on connections whose
-version supports them.
+A connection uses the highest version that both sides support (`negotiate`). Each release also supports the
+version of the previous release, which allows rolling upgrades.
 """
 
 import struct
@@ -24,11 +22,9 @@ from uuid import UUID
 
 from engine.rpc.errors import HelloRefused, ProtocolError, Refusal
 
-VERSION_MIN = 2
+VERSION_MIN = 3
+"""A peer of cluster version 15 or lower speaks only version 2, and every call to it fails with `Refusal.VERSION`."""
 VERSION_MAX = 3
-"""Version 2 added producer state in log resets, commit notifications, and notifications to removed replicas.
-Version 3 added handshake fields and proofs of secrets.
-"""
 NO_NODE = -1
 NO_UUID = UUID(int=0)
 

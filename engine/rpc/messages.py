@@ -202,9 +202,10 @@ class BrokerDescription(Struct, frozen=True, kw_only=True):
     """The lowest and highest cluster version that the broker supports."""
     metadata: tuple[str, int] | UnsetType = UNSET
     """The state of the cluster metadata on the broker's disk ("whole", "lost", or "alone" if no other broker
-    shares it), and the controller leader's node id or -1. Earlier releases leave it unset.
+    shares it), and the controller leader's node id or -1. Optional, like `versions`, so that a broker that is too old
+    for a rolling upgrade can be recognized.
     """
-    share: str | None = None
+    share: str
     """The broker's share of the cluster secret during bootstrap; empty afterwards."""
 
 
@@ -271,7 +272,7 @@ class GossipResponse(Struct, frozen=True, kw_only=True, omit_defaults=True):
     receiver: int = -1
     """The receiver's own incarnation, if it accepts forwarded gossip from the sender."""
     unreached_errno: str | None = None
-    """The errno of `unreached`, such as EMFILE; empty if it has none. Earlier releases do not send it."""
+    """The errno of `unreached`, such as EMFILE; empty if it has none, and None without `unreached`."""
 
 
 class TransferLeadership(NamedTuple):
@@ -346,7 +347,7 @@ class ClientRequest(Struct, array_like=True):
     listener: str = ""
     """The Kafka client's listener; empty for an HTTP client."""
     credentials: str | None = None
-    """A digest of the user's passwords as the sender knows them; None from an earlier release or the HTTP Proxy."""
+    """A digest of the user's passwords as the sender knows them; None from the HTTP Proxy."""
     config_version: int = -1
     """The version of the cluster properties under which the sender accepted the login."""
 
@@ -455,8 +456,8 @@ class ActiveCondition(Struct, frozen=True):
     idle_s: int
     count: int
     explains: list[str]
-    subject_node: int | None = None
-    """The broker that the subject names, or -1. Earlier releases do not send it."""
+    subject_node: int = -1
+    """The broker that the subject names, or -1."""
     group: str = ""
     """The consumer group that was refused last, if the subject does not name it."""
 
@@ -492,7 +493,7 @@ class ConditionPeriod(Struct, frozen=True):
     since_ms: int
     until_ms: int
     event: Event | None = None
-    """Set if this is an outage or a change, which earlier releases show as a condition."""
+    """Set if this is an outage or a change instead of a condition."""
 
 
 class ClosedLog(NamedTuple):

@@ -1,4 +1,4 @@
-"""The table of RPC methods, with each one's number, message codecs, minimum protocol version and access.
+"""The table of RPC methods, with each one's number, message codecs and access.
 
 Numbers 1 … 99 are for Raft, 100 … 199 for the controller and joining, 200 … 299 for partitions, and 300 … 399
 for the RPC layer itself. A duplicate number fails at import. To add a method, add it here, its messages to
@@ -129,18 +129,16 @@ class Method:
     HAS_ENTRY = Call(4, packed(HasEntryRequest, ">Qqqiq"), packed(EntryResponse, ">?"), direct=True)
     """Check that a replica still has an entry that it acknowledged; see `engine.raft.refill`."""
     CONTAINS = Call(5, packed(ContainsRequest, ">Qqqq"), packed(EntryResponse, ">?"), direct=True)
-    """Check that a replica's log matches up to a position; see `engine.raft.tombstone_guard`. Earlier releases reject it."""
+    """Check that a replica's log matches up to a position; see `engine.raft.tombstone_guard`."""
     PURGED_OFFSET = Call(6, packed(PurgedOffsetRequest, ">Qq"), packed(PurgedOffset, ">q"), direct=True)
-    """Get the offset below which a leader's log may lack tombstones; see `engine.raft.tombstone_guard`. Earlier
-    releases reject it.
-    """
+    """Get the offset below which a leader's log may lack tombstones; see `engine.raft.tombstone_guard`."""
 
     PULSE = OneWay(7, FRAMES)
-    """List running shards; see `engine.raft.hubs`. Sent from cluster version 23 on."""
+    """List running shards; see `engine.raft.hubs`."""
     PROBE = OneWay(8, NOTHING)
-    """Request an empty Raft frame as a sign of life. Sent from cluster version 23 on."""
+    """Request an empty Raft frame as a sign of life."""
     LOG_ORIGINS = Call(9, integers(tuple), packed_rows(LogSummary, ">Bqqi"), direct=True)
-    """Get whether the logs of groups are originals; see `engine.raft.copied_logs`. Earlier releases reject it."""
+    """Get whether the logs of groups are originals; see `engine.raft.copied_logs`. Cluster version 29 rejects it."""
 
     SUBMIT_COMMAND = Call(100, _COMMAND, _COMMAND_RESPONSE)
     """Submit a command to the controller leader."""
@@ -162,11 +160,12 @@ class Method:
     """
     REPLICA_SIZES = Call(108, NOTHING, json(list[tuple[int, int]]))
     """Get (group, size in bytes) for each replica on the broker."""
-    GET_SECRET = Call(109, json(SecretRequest), json(SecretMessage), since=3, for_guests=True)
-    SET_SECRET = Call(110, json(SecretMessage), NOTHING, since=3, direct=True)
+    GET_SECRET = Call(109, json(SecretRequest), json(SecretMessage), for_guests=True)
+    SET_SECRET = Call(110, json(SecretMessage), NOTHING, direct=True)
+    # Earlier releases used 111.
     FORWARD_COMMAND = Call(111, _COMMAND, _COMMAND_RESPONSE, direct=True)
-    """Forward a command for a broker that has no connection to the controller leader. Sent only before cluster
-    version 24, which has `RELAY`.
+    """Forward a command to the controller leader. Served only for cluster version 29, which sends it while it has
+    not replayed its log: to register a new address, without which the leader cannot reach it.
     """
     ACCEPT_DATA_LOSS = Call(112, integers(tuple), NOTHING)
     """Let the replicas of these groups vote despite lost data, on an operator's request."""
@@ -175,89 +174,71 @@ class Method:
     PARTITION_OFFSETS = Call(114, json(list[int]), json(list[PartitionOffsets]))
     """Get the offsets of the listed groups that the broker leads."""
     TRANSFORM_STATUS = Call(115, NOTHING, json(list[TransformStatus]))
-    """Get the status of transforms on partitions that the broker leads. Sent only once transforms exist,
-    which earlier releases lack.
-    """
+    """Get the status of transforms on partitions that the broker leads."""
     SELF_TEST = Call(116, json(SelfTestRequest), json(SelfTestReport), direct=True)
-    """Control the self-test, on an operator's request. Earlier releases reject it."""
+    """Control the self-test, on an operator's request."""
     COUNT_BYTES = Call(117, FRAMES, json(list[int]), direct=True)
     """Return the number of bytes received, to measure network throughput."""
     STORAGE_REPORT = Call(118, NOTHING, json(StorageReport))
-    """Get the broker's object storage health, on an operator's request. Earlier releases reject it."""
+    """Get the broker's object storage health, on an operator's request."""
     CLOSED_LOGS = Call(119, json(list[int]), json(list[ClosedLog]))
-    """Get the listed logs that no longer accept records; see `engine.tiered.recovery.mounts`. Sent only once
-    the cluster supports mounting topics.
-    """
+    """Get the listed logs that no longer accept records; see `engine.tiered.recovery.mounts`."""
     TABLE_OFFSETS = Call(121, json(list[str]), json(list[TableOffsets]))
-    """Get the Iceberg table offsets of the listed topic ids whose tables the broker writes. Earlier releases
-    reject it.
-    """
+    """Get the Iceberg table offsets of the listed topic ids whose tables the broker writes."""
     PROBE_DISK = Call(122, NOTHING, integers(tuple))
-    """Measure the milliseconds of one disk sync; the response is empty if it fails. Earlier releases reject it."""
+    """Measure the milliseconds of one disk sync; the response is empty if it fails."""
     LIST_CONDITIONS = Call(123, NOTHING, json(list[ActiveCondition]))
-    """Get the broker's active conditions, on an operator's request. Earlier releases reject it."""
+    """Get the broker's active conditions, on an operator's request."""
     ENDED_CONDITIONS = Call(125, NOTHING, json(list[ConditionPeriod]))
-    """Get the broker's history of conditions. Cluster versions before 23 reject it."""
+    """Get the broker's history of conditions."""
     CATCH_UP = Call(126, NOTHING, NOTHING)
-    """Wait until the broker has applied all committed metadata. Cluster versions before 23 reject it."""
+    """Wait until the broker has applied all committed metadata."""
     STALE_TERMS = Call(124, json(list[tuple[int, int]]), NOTHING)
-    """Make the leader of each (log id, term) continue after that term. Cluster versions before 23 reject it."""
+    """Make the leader of each (log id, term) continue after that term."""
     COMPARE_METADATA = Call(127, or_none(json(CommittedBatch)), json(MetadataComparison), direct=True)
-    """Check a starting broker's metadata; see `engine.controller.peers.metadata_check`. Cluster versions before 24
-    reject it.
-    """
+    """Check a starting broker's metadata; see `engine.controller.peers.metadata_check`."""
     CONTROLLER_LEADER = Call(140, NOTHING, json(int), direct=True)
-    """Get the controller leader's node id, or -1. Sent from cluster version 24 on."""
+    """Get the controller leader's node id, or -1."""
     ADMIN_REQUEST = Call(141, json(HttpRequest), or_none(json(HttpResponse)))
-    """Serve a fenced broker's request; see `engine.node.http_forwarding`. Sent only to a leader that gossips its offset."""
+    """Serve a fenced broker's request; see `engine.node.http_forwarding`."""
     REGISTRY_REQUEST = Call(142, json(HttpRequest), or_none(json(HttpResponse)))
-    """Serve a forwarded Schema Registry request; None if no listener has the policy. Releases before version 27 reject it."""
+    """Serve a forwarded Schema Registry request; None if no listener has the policy."""
     PROXY_REQUEST = Call(143, json(HttpRequest), or_none(json(HttpResponse)))
     """Like `REGISTRY_REQUEST`, for the HTTP Proxy."""
     CLIENT_REQUEST = Call(120, json(ClientRequest), FRAMES)
-    """Serve a Kafka request for another broker's client; see `engine.kafka.forwarding`. Earlier releases reject it.
-    Version 25 accepts topic lookups; a leader that gossips its offset accepts all cluster requests.
-    """
+    """Serve a Kafka request for another broker's client; see `engine.kafka.forwarding`."""
 
     APPEND_RECORDS = Call(
-        200, packed(AppendRequest, ">QI", data=True), packed(_append_result, ">hq", data=True), since=3
+        200, packed(AppendRequest, ">QI", data=True), packed(_append_result, ">hq", data=True)
     )
     """Append a batch at a partition's leader; see `engine.client`."""
-    READ_RECORDS = Call(201, packed(ReadRequest, ">QqII"), packed(_read_result, ">hqq", data=True), since=3)
+    READ_RECORDS = Call(201, packed(ReadRequest, ">QqII"), packed(_read_result, ">hqq", data=True))
     """Read committed batches from a partition's leader; see `engine.client`."""
     VERIFY_TRANSACTION = Call(203, json(VerifyTransaction), json(list[int]))
-    """Verify partitions with a transaction coordinator; see `engine.coordinator.transactions.verification`.
-    Sent only once the cluster supports transactions.
-    """
+    """Verify partitions with a transaction coordinator; see `engine.coordinator.transactions.verification`."""
     SHARE_PROGRESS = Call(206, json(ShareProgressRequest), json(ShareProgressResponse))
-    """Load or store a share group's progress; see `engine.coordinator.share.store`. Sent only once the
-    cluster supports share groups.
-    """
+    """Load or store a share group's progress; see `engine.coordinator.share.store`."""
     WRITE_MARKERS = Call(202, packed_rows(Marker, ">Qqh?iBiQQ"), packed_rows(_marker_result, ">h"))
-    """Write transaction markers at partition leaders; see `engine.coordinator.markers`. Sent only once the
-    cluster supports transactions.
-    """
+    """Write transaction markers at partition leaders; see `engine.coordinator.markers`."""
 
     APPEND_AT = Call(
         204, packed(AppendAtRequest, ">QqI", data=True), packed(_append_result, ">hq", data=True)
     )
-    """Append a batch at a partition's leader, only if it gets the given offset. Earlier releases reject it."""
+    """Append a batch at a partition's leader, only if it gets the given offset."""
     COMMITTED_RANGE = Call(205, integers(tuple), packed(_committed_range, ">hqq"))
-    """Get a partition's committed offset range, given (log id, timeout in ms). Earlier releases reject it."""
+    """Get a partition's committed offset range, given (log id, timeout in ms)."""
 
     OLDEST_SHARED_OBJECT = Call(207, json(list[int]), TEXT)
-    """Get the oldest shared object that the listed partitions, led by the broker, still need. Sent only once
-    cloud topics exist, which earlier releases lack.
-    """
+    """Get the oldest shared object that the listed partitions, led by the broker, still need."""
 
     PROBE_RELAY = Call(300, json(int), json(bool), direct=True)
-    """Get whether the broker can connect to a node; see `engine.rpc.relay`. Sent from cluster version 24 on."""
+    """Get whether the broker can connect to a node; see `engine.rpc.relay`."""
     RELAY = Call(
         301, packed(RelayRequest, ">iHI", data=True), packed(RelayResponse, ">B", data=True), direct=True
     )
-    """The first hop of a relayed call. Sent from cluster version 24 on."""
+    """The first hop of a relayed call."""
     RELAYED = Call(302, packed(RelayedRequest, ">iH", data=True), FRAMES, direct=True)
-    """The second hop of a relayed call. Sent from cluster version 24 on."""
+    """The second hop of a relayed call."""
 
 
 METHODS = by_number(Method)

@@ -17,7 +17,7 @@ from engine.base.tasks import TaskSet
 from engine.rpc.config import RpcConfig
 from engine.rpc.errors import HelloRefused, PeerUnknown
 from engine.rpc.frame import Payload
-from engine.rpc.hello import NO_NODE, VERSION_MAX, VERSION_MIN, Field, Identity
+from engine.rpc.hello import NO_NODE, VERSION_MAX, Field, Identity
 from engine.rpc.peer import Peer
 from engine.rpc.relay import Relay
 from engine.rpc.secret import Secrets
@@ -76,10 +76,6 @@ class Network(Protocol):
 
     async def has_route(self, node_id: int) -> bool:
         """Like `reach`, but also true if another broker can relay calls to the node."""
-        ...
-
-    def version_of(self, node_id: int) -> int:
-        """Return the protocol version of the connection to the node."""
         ...
 
 
@@ -183,10 +179,6 @@ class RpcNetwork:
     def secrets(self) -> Secrets:
         """The secrets used to authenticate in both directions. The owner modifies them in place."""
         return self._shared.secrets
-
-    @property
-    def version_max(self) -> int:
-        return self._shared.version_max
 
     # Peers.
 
@@ -302,11 +294,6 @@ class RpcNetwork:
     def is_rejected(self, node_id: int) -> bool:
         peer = self._peers.get(node_id)
         return peer is not None and isinstance(peer.refused, HelloRefused)
-
-    def version_of(self, node_id: int) -> int:
-        """Return the protocol version of the current or most recent connection to the node."""
-        peer = self._peers.get(node_id)
-        return VERSION_MIN if peer is None else peer.version
 
     def unreachable(self, node_id: int, seconds: float) -> str | None:
         """Return the connection error if the node has been unreachable for at least `seconds`, otherwise None."""

@@ -29,7 +29,7 @@ from engine.rpc.errors import (
 )
 from engine.rpc.frame import FRAME_BYTES_MAX, Kind, Payload
 from engine.rpc.handshake import CallerHandshake
-from engine.rpc.hello import NO_UUID, VERSION_MIN, Field, Hello, Identity, decode_refusal, decode_welcome
+from engine.rpc.hello import NO_UUID, Field, Hello, Identity, decode_refusal, decode_welcome
 from engine.rpc.link import Link
 from engine.rpc.secret import NONCE_BYTES
 from engine.rpc.shared import RpcShared
@@ -84,8 +84,6 @@ class Peer:
         """Event loop time of the first failed connection attempt, or None while connected or unused."""
         self.dropped = 0
         """Messages that could not be sent, since the start."""
-        self.version = VERSION_MIN
-        """The protocol version of the most recently established connection."""
         self.tls_fault: str | None = None
         """The last TLS error with this peer, or None if TLS works or the peer does not use it."""
         self._try_plaintext_next = False
@@ -479,12 +477,11 @@ class Peer:
                 )
                 return
             self.tls_fault = None
-        self._established(link, result.version)
+        self._established(link)
 
-    def _established(self, link: Link, version: int) -> None:
+    def _established(self, link: Link) -> None:
         self._try_plaintext_next = False
         link.handshake_done(FRAME_BYTES_MAX)
-        self.version = version
         self._up, self._wanted = True, False
         self._backoff_ms = 0
         self.refused = self.down_since = None

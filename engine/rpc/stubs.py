@@ -12,8 +12,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
 from engine.rpc.codec import Codec
-from engine.rpc.errors import MalformedMessage, PeerTooOld
-from engine.rpc.hello import VERSION_MIN
+from engine.rpc.errors import MalformedMessage
 
 if TYPE_CHECKING:
     from engine.rpc.frame import Payload
@@ -25,34 +24,24 @@ logger = logging.getLogger("engine.rpc")
 class MethodStub:
     """Base class of `Call` and `OneWay`."""
 
-    def __init__(self, number: int, since: int) -> None:
+    def __init__(self, number: int) -> None:
         self.number = number
         """The method number on the wire. Numbers are never reused."""
-        self.since = since
-        """The first protocol version with this method. It is not sent to older peers."""
         self.name = ""
 
     def __set_name__(self, owner: type, name: str) -> None:
         self.name = name
 
-    def _check_version(self, network: Network, node_id: int) -> None:
-        if self.since > VERSION_MIN and network.is_up(node_id) and network.version_of(node_id) < self.since:
-            raise PeerTooOld(f"node {node_id} runs a release that does not know {self.name}")
-
 
 class OneWay[Request](MethodStub):
     """A method without a response. Its messages may be lost."""
 
-    def __init__(self, number: int, message: Codec[Request], *, since: int = VERSION_MIN) -> None:
-        super().__init__(number, since)
+    def __init__(self, number: int, message: Codec[Request]) -> None:
+        super().__init__(number)
         self.message = message
 
     def send(self, network: Network, node_id: int, message: Request) -> bool:
         """Send the message. Return False if it was dropped locally."""
-        try:
-            self._check_version(network, node_id)
-        except PeerTooOld:
-            return False
         return network.send(node_id, self.number, self.message.encode(message))
 
     def serve(self, network: Network, handler: Callable[[int, Request], None]) -> None:
@@ -78,11 +67,10 @@ class Call[Request, Response](MethodStub):
         request: Codec[Request],
         response: Codec[Response],
         *,
-        since: int = VERSION_MIN,
         for_guests: bool = False,
         direct: bool = False,
     ) -> None:
-        super().__init__(number, since)
+        super().__init__(number)
         self.request = request
         self.response = response
         self.for_guests = for_guests
@@ -92,7 +80,6 @@ class Call[Request, Response](MethodStub):
 
     async def call(self, network: Network, node_id: int, request: Request, *, timeout_ms: int) -> Response:
         """Call the node and return its response. Raises `RpcError`."""
-        self._check_version(network, node_id)
         payload = self.request.encode(request)
         response_payload = await network.call(node_id, self.number, payload, timeout_ms=timeout_ms)
         return self._decoded(response_payload, f"node {node_id}")

@@ -285,9 +285,6 @@ class Network:
     def is_up(self, _node_id):
         return True
 
-    def version_of(self, _node_id):
-        return 1 << 30
-
     async def call(self, node_id, method, payload, *, timeout_ms):
         data = bytearray().join(payload)
         faults, loop = self.world.faults, self.world.loop

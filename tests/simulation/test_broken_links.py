@@ -5,7 +5,10 @@ from unittest.mock import patch
 
 import pytest
 
-from engine.controller.tables.versions import FEATURES, RELAYED_CALLS
+from engine.controller.command_codec import encode_command
+from engine.controller.remote import decode_response
+from engine.controller.writer import READ_INDEX
+from engine.rpc.messages import CommandRequest
 from engine.rpc.methods import Method
 from tests.simulation.cluster.script import run_script
 
@@ -40,8 +43,22 @@ def test_a_request_reaches_a_leader_behind_a_broken_link(link):
     run_script(body, shards=(2, 2, 2))
 
 
-@pytest.mark.parametrize("has_relay", [True, False], ids=["relayed", "before version 24"])
-def test_a_command_reaches_the_controller_leader_behind_a_broken_link(has_relay):
+def test_a_follower_forwards_the_command_of_a_starting_broker_of_the_previous_release():
+    async def body(cluster):
+        await cluster.create_topic((0, 1, 2))
+        leader = controller_leader(cluster)
+        committed = leader.cluster.controller.replayed
+        network = cluster.world.shards[(leader.node + 1) % 3].cluster.network
+        request = CommandRequest(5_000, encode_command(READ_INDEX))
+        response = await Method.FORWARD_COMMAND.call(
+            network, (leader.node + 2) % 3, request, timeout_ms=5_000
+        )
+        assert decode_response(response).offset + 1 >= committed > 0
+
+    run_script(body)
+
+
+def test_a_command_reaches_the_controller_leader_behind_a_broken_link():
     async def body(cluster):
         await cluster.create_topic((0, 1, 2))
         leader = controller_leader(cluster).node
@@ -55,9 +72,6 @@ def test_a_command_reaches_the_controller_leader_behind_a_broken_link(has_relay)
                 lambda shard: shard.cluster.controller.allocate_producer_ids(timeout_ms=5_000),
                 [origin],
             )
-        detours = {Method.RELAY.number, Method.FORWARD_COMMAND.number}
-        used = detours.intersection(call.args[1] for call in calls.call_args_list)
-        assert used == {(Method.RELAY if has_relay else Method.FORWARD_COMMAND).number}
+        assert Method.RELAY.number in {call.args[1] for call in calls.call_args_list}
 
-    with patch.dict(FEATURES, {} if has_relay else {RELAYED_CALLS: 99}):
-        run_script(body)
+    run_script(body)

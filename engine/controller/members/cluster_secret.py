@@ -3,7 +3,7 @@
 
     bootstrap   each bootstrap broker sends a random share in its description; the secret is derived from all shares
     joining     a member sends the secret to a registered broker (`Method.GET_SECRET`)
-    upgrading   a cluster from a release without secrets gets one once all its brokers support it (`roll_out`);
+    upgrading   a cluster that was stored without a secret gets one once all its brokers run (`roll_out`);
                 until then it is not required
 
 It is stored in the file `cluster_secret`, readable only by its owner, as JSON in a `checked_file` envelope:
@@ -22,7 +22,6 @@ from uuid import UUID
 
 from engine.base.errors import OperatingError
 from engine.rpc.errors import MalformedMessage, RpcError
-from engine.rpc.handshake import SECRETS_FROM_VERSION
 from engine.rpc.messages import SecretMessage, SecretRequest
 from engine.rpc.methods import Method
 from engine.rpc.secret import SECRET_BYTES, Secrets, derive_cluster_secret, unwrap, wrap
@@ -81,11 +80,6 @@ class ClusterSecret:
         self._others: dict[str, object] = {}
 
     @property
-    def active(self) -> bool:
-        """Whether this release supports secrets; not if it is configured to act as an older one."""
-        return self._network.version_max >= SECRETS_FROM_VERSION
-
-    @property
     def _secrets(self) -> Secrets:
         return self._network.secrets
 
@@ -93,8 +87,6 @@ class ClusterSecret:
 
     def load(self, *, is_new: bool) -> None:
         """Read the file. `is_new` means that this broker is not in a cluster yet. Raises `StorageError`, OSError."""
-        if not self.active:
-            return
         secrets = self._secrets
         try:
             data = read_whole(self._disk, self._path)
@@ -137,26 +129,22 @@ class ClusterSecret:
     def store(self, secret: bytes, *, required: bool) -> None:
         """Store the secret durably; an empty one means that the cluster has none yet. Raises OSError."""
         secrets = self._secrets
-        if self.active and ((secret, required) != (secrets.cluster, secrets.required) or not self._saved):
+        if (secret, required) != (secrets.cluster, secrets.required) or not self._saved:
             secrets.cluster, secrets.required = secret, required
             self._save()
 
     # ---- bootstrapping and joining
 
-    def share(self) -> str | None:
+    def share(self) -> str:
         """Return the share to send to the other bootstrap brokers of a new cluster. Raises OSError."""
-        if not self.active:
-            return None
         self._share = self._share or os.urandom(SECRET_BYTES)
         if not self._saved:
             self._save()  # the others use it, so it must survive a restart
         return self._wrapped(self._share)
 
-    def derive(self, shares: Mapping[UUID, str | None]) -> None:
+    def derive(self, shares: Mapping[UUID, str]) -> None:
         """Derive the secret from all bootstrap brokers' shares, keyed by host uuid. Raises
         `MalformedMessage`, OSError.
-
-        A broker without a share runs an older release; the secret is then created after it has been upgraded.
         """
         self._share = self._share or os.urandom(SECRET_BYTES)
         others_shares = {uuid: share for uuid, share in shares.items() if uuid != self._host_uuid}
@@ -165,9 +153,6 @@ class ClusterSecret:
             return
         parts = {self._host_uuid: self._share}
         for uuid, share in others_shares.items():
-            if share is None:
-                self.store(b"", required=False)
-                return
             parts[uuid] = self._unwrapped(share)
         self.store(derive_cluster_secret(parts[uuid] for uuid in sorted(parts)), required=True)
 
@@ -192,8 +177,6 @@ class ClusterSecret:
 
     def serve(self) -> None:
         """Register the RPC handlers."""
-        if not self.active:
-            return
         Method.GET_SECRET.serve(self._network, self._get)
         Method.SET_SECRET.serve(self._network, self._set)
 
@@ -232,7 +215,7 @@ class ClusterSecret:
     async def roll_out(self, leads: Callable[[], bool], others: Callable[[], Collection[int]]) -> None:
         """Run until cancelled. While controller leader, send the secret to all brokers and then make it mandatory."""
         pause, settled = ROLL_OUT_S, False
-        while self.active:
+        while True:
             await asyncio.sleep(pause)
             if not leads():
                 pause, settled = ROLL_OUT_S, False

@@ -88,10 +88,10 @@ class _Seed:
     """The seed's configured or assigned node id; None until it has one."""
     versions: VersionRange = BASELINE_ONLY
     """The cluster versions that the seed's release supports."""
-    share: str | None = None
-    """The seed's share of the cluster secret; empty once the cluster exists, and None from an older release."""
+    share: str = ""
+    """The seed's share of the cluster secret; empty once the cluster exists."""
     metadata: MetadataStatus | None = None
-    """The status of the seed's metadata; None from an older release."""
+    """The status of the seed's metadata; None if its release is too old for a rolling upgrade."""
 
 
 class Formation:
@@ -177,7 +177,7 @@ class Formation:
                 known = Membership(
                     node_id=node_id, founders=(node_id,), founding_version=self._versions.latest
                 )
-                self.secret.derive({self._host_uuid: None})
+                self.secret.derive({})
             else:
                 known = await self._bootstrap_or_join(command)
             self.save(known)
@@ -284,14 +284,11 @@ class Formation:
         """
         decided = next((seed for seed, response in responses.items() if response.id is not None), None)
         if decided is not None:
-            return await self._fetch_secret(decided, responses[decided])
+            return await self._fetch_secret(decided)
         self.secret.derive({response.host_uuid: response.share for response in responses.values()})
         return True
 
-    async def _fetch_secret(self, seed: HostPort, response: _Seed) -> bool:
-        if response.share is None:
-            self.secret.store(b"", required=False)  # an older release: there is none yet
-            return True
+    async def _fetch_secret(self, seed: HostPort) -> bool:
         try:
             await self.secret.fetch(*seed)
         except RpcError as error:
@@ -382,7 +379,7 @@ class Formation:
                     continue
                 if decision.refusal is not None:
                     raise RegistrationRefused(decision.refusal)
-                if not await self._fetch_secret(seed, response):
+                if not await self._fetch_secret(seed):
                     continue
                 logger.info("joined cluster %s as node %d", decision.cluster_uuid, decision.node_id)
                 # A late bootstrap broker is still an initial member of the controller group, so no membership
@@ -527,7 +524,6 @@ class Formation:
         cluster = None if known is None else known.cluster_uuid
         up = [(node, peer.host, peer.port) for node, peer in sorted(self._network.peers().items()) if peer.up]
         own = self.metadata()
-        share = None if not self.secret.active else "" if cluster is not None else self.secret.share()
         return BrokerDescription(
             uuid=self._host_uuid,
             process=self._process_id,
@@ -540,7 +536,7 @@ class Formation:
             peers=[(node, host, port) for node, (host, port) in sorted(peers.items())],
             versions=(self._versions.earliest, self._versions.latest),
             metadata=(own.state, own.leader),
-            share=share,
+            share="" if cluster is not None else self.secret.share(),
         )
 
 

@@ -22,8 +22,6 @@ from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.integration
 
-OLD = ("--protocol-version=2",)
-
 
 def secret_of(broker):
     """Return (secret, whether it is required) from the broker's disk."""
@@ -172,40 +170,13 @@ def test_broker_without_the_join_secret_cannot_join(tmp_path):
         cluster.stop()
 
 
-def test_consecutive_releases_interoperate_during_a_rolling_upgrade(tmp_path):
-    """A rolling upgrade never loses the majority, and a later downgrade is rejected with the reason."""
-    cluster = ClusterProcesses(tmp_path)
-    try:
-        for broker in cluster.brokers:
-            broker.arguments = OLD
-        cluster.start()
-        cluster.wait_healthy(brokers=3)
-        for broker in cluster.brokers:
-            assert {secret_of(each)[1] for each in cluster.brokers} == {False}
-            broker.stop()
-            broker.arguments = ()
-            broker.start()
-            cluster.wait_healthy(brokers=3)
-            produce_to_all(cluster)
-        wait_until(lambda: all(secret_of(each)[1] for each in cluster.brokers))
-        assert len({secret_of(each) for each in cluster.brokers}) == 1
-        cluster.wait_healthy(brokers=3)
-
-        late = cluster.brokers[2]
-        late.stop()
-        late.arguments = OLD
-        late.spawn()
-        reason = "it speaks version 2 of the protocol between brokers, which has no cluster secret"
-        wait_until(
-            lambda: any(
-                line.startswith(f"node 2: {reason}")
-                for line in cluster.admin("/v1/cluster/health_overview")["refused_nodes"]
-            )
-        )
-        assert late.process.wait(60) == 1
-        assert f"the other brokers of the cluster refuse this one; node 0 at {late.address}" in late.log_tail(
-            2
-        )
-        assert reason in late.log_tail(1)
-    finally:
-        cluster.stop()
+def test_a_cluster_that_was_stored_without_a_secret_gets_one(cluster):
+    for broker in cluster.brokers:
+        broker.stop()
+    for broker in cluster.brokers:
+        (broker.data_directory / FILE_NAME).unlink()
+    cluster.start()
+    wait_until(lambda: all(secret_of(each)[1] for each in cluster.brokers))
+    assert len({secret_of(each) for each in cluster.brokers}) == 1
+    cluster.wait_healthy(brokers=len(cluster.brokers))
+    produce_to_all(cluster)

@@ -11,7 +11,15 @@ from hypothesis import strategies as st
 from engine.rpc.errors import HelloRefused, ProtocolError, Refusal
 from engine.rpc.frame import HANDSHAKE_BYTES_MAX, Kind
 from engine.rpc.handshake import Access, CallerHandshake, ListenerHandshake
-from engine.rpc.hello import VERSION_MIN, Field, Hello, Identity, decode_fields, decode_welcome, encode_fields
+from engine.rpc.hello import (
+    Field,
+    Hello,
+    Identity,
+    decode_fields,
+    decode_welcome,
+    encode_fields,
+    encode_welcome,
+)
 from engine.rpc.secret import (
     Role,
     Secrets,
@@ -38,20 +46,21 @@ def handshake(
     *,
     identity=TWO,
     private=True,
-    version=3,
-    listener_version=3,
+    versions=(3, 3),
     nonces=(b"a" * 32, b"b" * 32),
     received=None,
 ):
     """Run a handshake between peers with the `Secrets` `caller` and `listener`, and return both results."""
     received = [] if received is None else received
-    caller_side = CallerHandshake(Hello(identity=identity, version_max=version), caller, nonces[0])
-    listener_side = ListenerHandshake(ONE, listener, nonces[1], private=private, version_max=listener_version)
+    caller_side = CallerHandshake(
+        Hello(identity=identity, version_min=versions[0], version_max=versions[1]), caller, nonces[0]
+    )
+    listener_side = ListenerHandshake(ONE, listener, nonces[1], private=private)
     kind, response = listener_side.on_hello(memoryview(caller_side.hello))
     received.append(response)
-    if kind is Kind.CHALLENGE:
-        kind, response = listener_side.on_proof(memoryview(caller_side.on_challenge(memoryview(response))))
-        received.append(response)
+    assert kind is Kind.CHALLENGE
+    kind, response = listener_side.on_proof(memoryview(caller_side.on_challenge(memoryview(response))))
+    received.append(response)
     assert kind is Kind.WELCOME
     assert max(len(caller_side.hello), *map(len, received)) < HANDSHAKE_BYTES_MAX
     return caller_side.on_welcome(memoryview(response)), listener_side.result
@@ -69,7 +78,7 @@ def test_members_authenticate_each_other_with_the_cluster_secret():
     [
         (Secrets(), MEMBER, {}, Refusal.SECRET, "does not have this cluster's secret"),
         (Secrets(cluster=OTHER_KEY, required=True), MEMBER, {}, Refusal.SECRET, "does not have"),
-        (MEMBER, MEMBER, {"version": 2}, Refusal.SECRET, "speaks version 2 .* run the same release"),
+        (MEMBER, MEMBER, {"versions": (2, 2)}, Refusal.VERSION, "speaks versions 2 to 2"),
         (
             Secrets(),
             MEMBER,
@@ -79,7 +88,6 @@ def test_members_authenticate_each_other_with_the_cluster_secret():
         ),
         (MEMBER, Secrets(required=True), {}, Refusal.NOT_READY, "has not joined a cluster yet"),
         (MEMBER, Secrets(), {}, Refusal.SECRET, "it does not have this cluster's secret"),
-        (MEMBER, Secrets(), {"listener_version": 2}, Refusal.SECRET, "does not have"),
         (Secrets(), MEMBER, {"identity": NEW, "private": False}, Refusal.SECRET, "public address"),
         (Secrets(), replace(MEMBER, join=JOIN), {"identity": NEW}, Refusal.SECRET, "join_secret_file"),
         (
@@ -121,17 +129,25 @@ def test_joining_broker_gets_guest_access_and_no_identities(join):
     assert CLUSTER.bytes not in b"".join(received)
 
 
-@pytest.mark.parametrize(("version", "listener_version"), [(2, 2), (2, 3), (3, 2), (3, 3)])
-def test_secret_is_optional_during_a_rolling_upgrade(version, listener_version):
+def test_a_caller_that_also_offers_version_2_gets_version_3():
+    at_caller, at_listener = handshake(MEMBER, replace(MEMBER), versions=(2, 3))
+    assert at_caller.version == at_listener.version == 3
+
+
+def test_a_welcome_without_a_challenge_is_rejected():
+    caller_side = CallerHandshake(Hello(identity=TWO), Secrets(), b"a" * 32)
+    with pytest.raises(ProtocolError, match="without a challenge"):
+        caller_side.on_welcome(memoryview(encode_welcome(3, ONE)))
+
+
+def test_secret_is_optional_until_it_is_required():
     for caller, listener in (
         (Secrets(), Secrets()),
         (Secrets(cluster=KEY), Secrets()),
         (Secrets(), Secrets(cluster=KEY)),
     ):
-        result, at_peer = handshake(caller, listener, version=version, listener_version=listener_version)
+        result, at_peer = handshake(caller, listener)
         assert result.access is at_peer.access is Access.MEMBER
-        assert result.version == at_peer.version == min(version, listener_version)
-        assert result.version >= VERSION_MIN
 
 
 def test_proof_cannot_be_replayed_or_reflected():

@@ -10,8 +10,7 @@ from hypothesis import strategies as st
 from msgspec import UNSET
 
 from engine.rpc.codec import NOTHING, json, packed
-from engine.rpc.errors import MalformedMessage, PeerTooOld, RemoteError
-from engine.rpc.hello import VERSION_MAX, VERSION_MIN
+from engine.rpc.errors import MalformedMessage, RemoteError
 from engine.rpc.messages import (
     ActiveCondition,
     AppendAtRequest,
@@ -132,7 +131,7 @@ MESSAGES = {
             peers=ADDRESSES,
             versions=NONE | st.tuples(NODE, NODE),
             metadata=st.just(UNSET) | st.tuples(TEXTS, NODE),
-            share=NONE | TEXTS,
+            share=TEXTS,
         ),
     ),
     Method.REGISTER_BROKER: (COMMANDS, COMMAND_RESPONSES),
@@ -498,17 +497,3 @@ def test_a_malformed_one_way_message_is_logged_once_and_dropped(caplog):
 
     asyncio.run(scenario())
     assert len(caplog.records) == 1
-
-
-async def test_method_is_not_sent_to_a_peer_too_old_to_support_it():
-    class Table:
-        CALL = Call(6, NOTHING, NOTHING, since=VERSION_MAX)
-        NOTIFICATION = OneWay(7, NOTHING, since=VERSION_MAX)
-
-    hub = MemoryHub()
-    node1, _node2 = hub.node(1), hub.node(2)
-    node1.version_of = lambda _node_id: VERSION_MIN
-    with pytest.raises(PeerTooOld):
-        await Table.CALL.call(node1, 2, None, timeout_ms=1_000)
-    assert not Table.NOTIFICATION.send(node1, 2, None)
-    assert node1.sent_frames == 0

@@ -458,7 +458,6 @@ def test_members_have_full_access_and_guests_are_restricted():
         node2.on_request(6, echo)
         node2.on_request(7, echo, for_guests=True)
         assert bytes(await node1.call(2, 6, (b"x",), timeout_ms=20_000)) == b"1 x"
-        assert node1.version_of(2) == 3
         guest = RpcNetwork(asyncio.get_running_loop(), identity=Identity(), config=FAST)
         assert bytes(await guest.call_address(*node2.address, 7, (b"x",), timeout_ms=20_000)) == b"-1 x"
         with pytest.raises(RemoteError, match="only members"):

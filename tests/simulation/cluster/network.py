@@ -8,7 +8,7 @@ from types import SimpleNamespace
 from engine.base.errors import OperatingError
 from engine.rpc.config import RpcConfig
 from engine.rpc.errors import CallTimeout, PeerUnknown, PeerUnreachable, RemoteError
-from engine.rpc.hello import VERSION_MAX, Identity
+from engine.rpc.hello import Identity
 from engine.rpc.relay import Relay
 from engine.rpc.secret import Secrets
 from tests.simulation.cluster.loop import Process, ProcessLoop
@@ -178,9 +178,6 @@ class Endpoint:
 
     def is_up(self, node: int) -> bool:
         return node in self._connections
-
-    def version_of(self, _node: int) -> int:
-        return VERSION_MAX
 
     def unreachable(self, _node: int, _seconds: float) -> None:
         """Report no connection error: every advertised address is correct."""

@@ -5,7 +5,6 @@ import random
 
 from engine.base.errors import OperatingError
 from engine.rpc.errors import CallTimeout, PeerUnknown, PeerUnreachable, RemoteError
-from engine.rpc.hello import VERSION_MAX
 
 
 class MemoryHub:
@@ -114,9 +113,6 @@ class MemoryNetwork:
         return self.is_up(node_id)
 
     has_route = reach
-
-    def version_of(self, node_id):
-        return VERSION_MAX
 
     def on_request(self, method, handler, *, for_guests=False):
         self.requests[int(method)] = handler
