@@ -54,7 +54,7 @@ class LeaderReport(NamedTuple):
     sync_ms: int = 0
     maintenance: Collection[int] = ()
     access_offset: int = -1
-    """The leader's `Applier.access_offset`, or -1 from an earlier release."""
+    """The leader's `Applier.access_offset`, or -1 if unknown."""
 
 
 class Lag:

@@ -66,7 +66,7 @@ TEMPORARY_ERRORS = frozenset({ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.NOT_EN
 """Transient append errors: a leadership transfer or membership change is in progress, or too much is in flight."""
 
 READ_INDEX = CreateTopics(topics=(), validate_only=True)
-"""Requests the last committed offset. It is an empty command so that leaders of earlier releases respond too."""
+"""Requests the last committed offset. It is an empty command, which changes nothing."""
 
 Encoded = tuple[bytes | None, bytes | None]
 """Key and value of a record of the log."""

@@ -4,19 +4,14 @@ import asyncio
 import logging
 from collections import defaultdict
 from collections.abc import Collection, Mapping
-from contextlib import suppress
 
 from engine.base.conditions import Kind
 from engine.base.tasks import BackgroundTask
 from engine.controller.balancer.relapses import Relapses
-from engine.controller.errors import ControllerError
-from engine.controller.freshness import READ_INDEX_TIMEOUT_MS
 from engine.controller.members.gossip import OVERDUE_S, Gossip, Report
 from engine.controller.runtime import Controller
 from engine.controller.standing import LeaderReport
 from engine.controller.tables.brokers import count_hosts
-from engine.controller.tables.versions import LEADER_FITNESS
-from engine.controller.writer import READ_INDEX
 from engine.model.ids import NodeId
 from engine.raft.fitness import Fitness, Unfit, judge, most_severe, rounded_ms
 from engine.storage.storage import Storage
@@ -72,8 +67,6 @@ class FitnessMonitor(BackgroundTask):
         self._gossip = gossip
         self._relapses: defaultdict[int, Relapses] = defaultdict(Relapses)
         self._fitness = fitness
-        self._polled: LeaderReport | None = None
-        self._poll = BackgroundTask(self._poll_earlier_leader, "controller offset poll")
         self._reported_peers: set[int] = set()
         self.causes = frozenset({Unfit.STARTING})
         self.sync_ms = 0
@@ -99,19 +92,7 @@ class FitnessMonitor(BackgroundTask):
             for node, report in self._current_reports().items()
             if report.controller_offset >= 0
         )
-        return max(leaders, key=lambda each: each.offset, default=self._polled)
-
-    async def _poll_earlier_leader(self) -> None:
-        """While this disk is delayed, request the offset from a leader of cluster version 25, which gossips none."""
-        controller, polled = self._controller, None
-        node = controller.controller_id
-        leader = self._current_reports().get(node)
-        if leader and leader.controller_offset < 0 <= leader.sync_ms < self.sync_ms:
-            with suppress(ControllerError):
-                last = (await controller.route.forward(READ_INDEX, READ_INDEX_TIMEOUT_MS)).offset
-                polled = LeaderReport(node, last + 1, leader.sync_ms, leader.maintenance)
-        self._polled = polled
-        controller.freshness.compare()
+        return max(leaders, key=lambda each: each.offset, default=None)
 
     def connect_freshness(self) -> None:
         """Let the gossip fence this broker. Call it once the controller has started."""
@@ -143,20 +124,16 @@ class FitnessMonitor(BackgroundTask):
                 now, reports = loop.time(), self._current_reports()
                 if any(each.controller_offset > self._controller.replayed for each in reports.values()):
                     self._controller.freshness.compare()
-                if self.sync_ms or self._polled:
-                    self._poll.start()
                 peers_ms = self._latencies_of_other_hosts(reports)
                 # A comparison needs recent measurements on both sides.
                 self._judge(syncs.tick(is_urgent=self.sync_ms > 0 or any(peers_ms)), peers_ms)
-                if self._controller.state.features.has(LEADER_FITNESS):
-                    self._observe(reports, now, was_paused=now - before > OVERDUE_S)
-                    self.publish()
-                    self._report_hung_peers(reports if self._controller.leading else {})
+                self._observe(reports, now, was_paused=now - before > OVERDUE_S)
+                self.publish()
+                self._report_hung_peers(reports if self._controller.leading else {})
         finally:
             syncs.close()
             self._report_hung_peers({})
             self._clear_condition()
-            await self._poll.stop()
 
     def _current_reports(self) -> dict[int, Report]:
         """Return the reports of the peers whose gossip is on time. A freeze costs leaderships before `ALIVE_S`."""
@@ -243,12 +220,11 @@ class FitnessMonitor(BackgroundTask):
             for node in self._controller.brokers
             if node != own and (report := self._gossip.report_of(node)) is not None and report.under_pressure
         }
-        if self._controller.state.features.has(LEADER_FITNESS):
-            reports, now = self._current_reports(), asyncio.get_running_loop().time()
-            for node, each in reports.items():
-                if each.unfit:
-                    unfit[node] = frozenset({each.unfit, *unfit.get(node, ())})
-            unfit[own] = self.causes
-            fitness.sync_ms = {node: each.sync_ms for node, each in reports.items()} | {own: self.sync_ms}
-            fitness.recovering = {node for node, each in self._relapses.items() if each.is_recovering(now)}
+        reports, now = self._current_reports(), asyncio.get_running_loop().time()
+        for node, each in reports.items():
+            if each.unfit:
+                unfit[node] = frozenset({each.unfit, *unfit.get(node, ())})
+        unfit[own] = self.causes
+        fitness.sync_ms = {node: each.sync_ms for node, each in reports.items()} | {own: self.sync_ms}
+        fitness.recovering = {node for node, each in self._relapses.items() if each.is_recovering(now)}
         fitness.update(unfit)

@@ -70,13 +70,11 @@ _VOTE_REQUEST_TYPE, _VOTE_RESPONSE_TYPE, _APPEND_TYPE, _APPENDED_TYPE, _RESET_TY
 _HEARTBEAT_TYPE, _HEARTBEAT_RESPONSE_TYPE, _TIMEOUT_NOW_TYPE, _TRIM_TYPE, _COMMIT_TYPE = 6, 7, 8, 9, 10
 
 _TRIM_MARK = 2
-"""The kind of a trim mark, since cluster version 23; 0 is a term mark, and 1 a configuration mark."""
+"""The kind of a trim mark; 0 is a term mark, and 1 a configuration mark."""
 _PREVOTE, _TRANSFER, _GRANTED = 1, 2, 1
-_RESTRICTED = {Integrity.UNVERIFIED: 4, Integrity.LEARNING: 8, Integrity.UNTRUSTED: 8, Integrity.COMPLETE: 16}
-"""Only cluster version 22 sends the last; see `Group._count_earlier_waiver`."""
+_RESTRICTED = {Integrity.UNVERIFIED: 4, Integrity.LEARNING: 8, Integrity.UNTRUSTED: 8}
 _REJECTED, _WANTS_COMMITS, _LOST_LOG = 1, 2, 4
 _QUIET, _HEARTBEAT_LOST_LOG = 1, 2
-"""Releases that predate lost-log handling ignore these bits, so as leaders they still count such a follower."""
 FRAME_HEADER_BYTES = _FRAME.size
 
 

@@ -145,7 +145,7 @@ def handle_prevote_request(replica: Replica, request: VoteRequest) -> None:
         replica.become_follower(replica.term, None)
     term = replica.term
     if granted:
-        # An earlier release reads a restricted vote as a refusal, and would enter a later term that it names.
+        # A restricted vote is encoded as a refusal, so the candidate expects its own term in it.
         is_complete = replica.integrity_for(request.sender) is Integrity.COMPLETE
         term = request.term if is_complete else request.term - 1
     _send_response(replica, request, term, granted=granted)

@@ -14,7 +14,6 @@ from engine.wire.batch_header cimport BatchHeader
 
 cdef class Group:
     cdef public bint _closed
-    cdef public object _earlier_waiver
     cdef public object _lost
     cdef public object _manager
     cdef public object _next_transfer_tick

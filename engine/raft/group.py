@@ -24,17 +24,13 @@ from engine.raft.entries import Position, Run
 from engine.raft.errors import NotLeader, RaftRefusal
 from engine.raft.followers import Followers
 from engine.raft.group_storage import GroupStorage
-from engine.raft.integrity import Integrity
 from engine.raft.log_start import first_batch_offset, read_from
 from engine.raft.membership import Configuration
 from engine.raft.messages import (
     AppendRequest,
-    AppendResponse,
-    HeartbeatResponse,
     Message,
     ResetRequest,
     TimeoutNow,
-    VoteResponse,
 )
 from engine.raft.ports import CONTROLLER_GROUP
 from engine.raft.ready import Ready, Role
@@ -66,7 +62,6 @@ class Group:
 
     __slots__ = (
         "_closed",
-        "_earlier_waiver",
         "_lost",
         "_manager",
         "_next_transfer_tick",
@@ -151,7 +146,6 @@ class Group:
         self._reported_leader: NodeId | None = None
         self._reported_term = -1
         self._lost: tuple[int, int] | None = None
-        self._earlier_waiver: tuple[NodeId, int] | None = None
         self._trim_to = 0
         self._read_retry: asyncio.TimerHandle | None = None
         """Set after a read failed that moving the core's start, or starting to lead, depends on."""
@@ -315,8 +309,6 @@ class Group:
                 return
         elif type(message) is ResetRequest:
             self._state = bytes(payload)
-        elif self._earlier_waiver is not None or type(message) is VoteResponse:
-            self._count_earlier_waiver(message)
         if self._payload is None:  # data is acknowledged by `process_events`
             self.core.wants_commits = not self.leads and self.owner.group_wants_commits()
         self.core.step(message)
@@ -325,14 +317,6 @@ class Group:
         self._state = b""
         if self.on_follower_progress is not None:
             self.on_follower_progress()
-
-    def _count_earlier_waiver(self, message: Message) -> None:
-        """Count the lost replica of a pair at cluster version 22, which states its waiver only in its vote."""
-        if isinstance(message, VoteResponse):
-            if message.restricted is Integrity.COMPLETE and not message.prevote:
-                self._earlier_waiver = message.sender, message.term
-        elif isinstance(message, AppendResponse | HeartbeatResponse) and len(self.configuration.voters) == 2:
-            message.lost_log &= self._earlier_waiver != (message.sender, message.term)
 
     def _accepts_run(self, request: AppendRequest, payload: memoryview, sender: NodeId) -> bool:
         """Parse the request's batches into `_payload`. Return False to drop the request, which the leader then repeats."""

@@ -48,8 +48,7 @@ class VoteResponse:
     removed_by: int = 0
     """If the voter knows a committed configuration without the candidate, the number of marks up to it; otherwise 0."""
     restricted: Integrity | None = None
-    """Set instead of `granted` by a voter that supports the candidate, but whose log is not complete. Earlier releases
-    read that as a refusal."""
+    """Set instead of `granted` by a voter that supports the candidate, but whose log is not complete."""
 
 
 @dataclass(kw_only=True)

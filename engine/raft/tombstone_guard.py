@@ -16,7 +16,7 @@ from engine.model.ids import NodeId
 from engine.raft.entries import Position, Run
 from engine.raft.integrity import Integrity, Replacement
 from engine.raft.replacement import Replacements
-from engine.rpc.errors import RpcError, UnknownMethod
+from engine.rpc.errors import RpcError
 from engine.rpc.messages import ContainsRequest, EntryResponse, PurgedOffset, PurgedOffsetRequest
 from engine.rpc.methods import Method
 from engine.rpc.network import Network
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from engine.raft.interfaces import CompactedGroup
 
 TIMEOUT_MS = 2_000
-_UNLIMITED = 2**63 - 1
 
 
 class PurgeGuard:
@@ -120,14 +119,7 @@ class PurgeGuard:
         term = group.term
         try:
             request = PurgedOffsetRequest(group.group_id, term)
-            try:
-                (offset,) = await Method.PURGED_OFFSET.call(
-                    self._network, leader, request, timeout_ms=TIMEOUT_MS
-                )
-            except UnknownMethod:
-                # An earlier release records no offset. Only a replica that lost its log can have missed a tombstone there.
-                group.leader_purged_offset = term, _UNLIMITED if group.core.lost_log else 0
-                return
+            (offset,) = await Method.PURGED_OFFSET.call(self._network, leader, request, timeout_ms=TIMEOUT_MS)
             if offset < 0 or self._groups.get(group.group_id) is not group:
                 return
             # This log inherits the leader's gaps, which its own followers must know about later.

@@ -1,7 +1,6 @@
 """Scripted schedules in which replicas lose files or their page cache."""
 
 import asyncio
-from dataclasses import replace
 
 import pytest
 
@@ -9,12 +8,10 @@ from engine.controller.leaders import Leader
 from engine.model.ids import NO_NODE
 from engine.raft.durable_records import load, mark_key
 from engine.raft.integrity import Integrity
-from engine.raft.messages import AppendResponse, HeartbeatResponse, VoteResponse
 from engine.storage.layout import STAGED_SNAPSHOT
 from engine.storage.snapshots import has_staged_snapshot
 from tests.simulation.cluster.model import Batch
 from tests.simulation.cluster.script import run_script, schedule
-from tests.support.fakes.raft_frames import rewrite
 
 pytestmark = pytest.mark.integration
 
@@ -195,27 +192,6 @@ async def test_a_power_cut_does_not_leave_a_cached_log_short_of_its_stored_start
     cluster.history.requested_trim = 6
     await asyncio.sleep(0.1)
     cluster.power_cut(2)
-
-
-@schedule(seeds=[0])
-async def test_the_lost_one_of_two_replicas_is_refilled_if_it_runs_cluster_version_22(cluster):
-    await cluster.create_topic((1, 2))
-    await cluster.produce(3)
-    await cluster.stop(2)
-    cluster.lose_files(2, "log")
-    await cluster.start(2)
-
-    def as_version_22(group, message):
-        if group == cluster.history.log_id and cluster.replica(2).group.core.lost_log:
-            if isinstance(message, VoteResponse) and message.granted:
-                term = message.term - message.prevote
-                message = replace(message, term=term, granted=False, restricted=Integrity.COMPLETE)
-            elif isinstance(message, AppendResponse | HeartbeatResponse):
-                message.lost_log = True
-        return message
-
-    rewrite(cluster.world.shards[2].cluster.groups.outbox, 2, as_version_22)
-    await cluster.settle()
 
 
 @pytest.mark.parametrize("route", [(1,), (2, 0, 1)], ids=["same term", "earlier term"])

@@ -2,7 +2,6 @@
 
 import asyncio
 import errno
-from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
@@ -181,21 +180,6 @@ async def test_writes_resume_after_every_write_ahead_file_has_failed(cluster):
     del shard.errors.write_durable
     await asyncio.sleep(2)
     await cluster.produce()
-
-
-@schedule(seeds=[0])
-async def test_a_hung_broker_is_fenced_under_a_leader_that_gossips_no_offset(cluster):
-    await led_by(cluster, 2)
-    for node in (0, 1):
-        gossip = broker(cluster, node).gossip
-        gossip._report = lambda report=gossip._report: replace(report(), controller_offset=-1)
-    cluster.stall(2)
-    await asyncio.sleep(6)
-    controller = broker(cluster, 2).controller
-    request = controller.create_topics([NewTopic(name="new")], timeout_ms=2000)
-    (outcome,) = await cluster.world.shards[2].process.run(cluster.world.loop.create_task, request)
-    assert outcome.ok and controller.freshness.is_fenced
-    cluster.resume(2)
 
 
 async def restart_without_serving(cluster, node):

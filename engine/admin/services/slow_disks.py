@@ -47,5 +47,5 @@ class SlowDisks:
         try:
             return await Method.PROBE_DISK.call(self._network, node, None, timeout_ms=RESPONSE_TIMEOUT_MS)
         except RpcError as error:
-            logger.debug("broker %d did not probe its disk: %s", node, error)  # down, or an earlier release
+            logger.debug("broker %d did not probe its disk: %s", node, error)
             return ()

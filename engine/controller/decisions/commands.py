@@ -230,7 +230,7 @@ class FinishMove:
     replicas: tuple[int, ...]
     """The group's members, in any order. The command is ignored unless they are the current target."""
     revision: int | None = None
-    """The revision of the assignment that the leader acted on; None from an earlier release."""
+    """The revision of the assignment that the leader acted on; None matches any."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -28,7 +28,7 @@ from engine.controller.tables.state import ClusterState
 from engine.model.ids import NodeId
 from engine.raft.driver import GroupManager
 from engine.raft.messages import AppendResponse, HeartbeatResponse, Message, VoteRequest, VoteResponse
-from engine.rpc.errors import RpcError, UnknownMethod
+from engine.rpc.errors import RpcError
 from engine.rpc.messages import CommittedBatch, MetadataComparison
 from engine.rpc.methods import Method
 from engine.rpc.network import RpcNetwork
@@ -78,9 +78,6 @@ class MetadataCheck:
         self._queried: set[int] = set()
         """The peers whose query has ended, with or without a response, since they last connected."""
         self._responded: set[int] = set()
-        self._senders: set[int] = set()
-        """The peers that have sent a message of the controller's group."""
-        self._old_releases: set[int] = set()
         self._committed = (-1, 0)
         """The term and end offset of the newest batch that a peer knows to be committed."""
         self._is_confirmed = False
@@ -131,11 +128,9 @@ class MetadataCheck:
         """Return whether the controller's group may process the message. A dropped one is sent again."""
         group, sender = self._log.partition.group, message.sender
         assert group is not None
-        self._senders.add(sender)
         if isinstance(message, (AppendResponse, HeartbeatResponse)) or message.term < group.term:
             return True
         if not isinstance(message, (VoteRequest, VoteResponse)):
-            self._is_confirmed |= sender in self._old_releases
             if not self._is_confirmed:
                 self._query(sender)
             return self._is_confirmed
@@ -155,17 +150,11 @@ class MetadataCheck:
             self._requests.spawn(self._compare_with(peer))
 
     async def _compare_with(self, peer: int) -> None:
-        # A broker that is still starting does not know the method either, but sends no messages yet.
-        has_joined = peer in self._senders
         try:
             committed = await self._when_cached(self._committed_batch)
             response = await Method.COMPARE_METADATA.call(
                 self._network, peer, committed, timeout_ms=REQUEST_TIMEOUT_MS
             )
-        except UnknownMethod:
-            if has_joined:
-                self._old_releases.add(peer)
-                self._responded.add(peer)
         except RpcError as error:
             logger.debug("cannot compare the metadata with broker %d: %r", peer, error)
         else:

@@ -166,7 +166,7 @@ def test_a_vote_keeps_its_restriction_on_the_wire(trust, prevote):
 
 @pytest.mark.parametrize("prevote", [False, True])
 @pytest.mark.parametrize("trust", RESTRICTED)
-def test_an_earlier_release_reads_a_restricted_vote_as_a_refusal_in_its_own_term(trust, prevote):
+def test_a_restricted_vote_is_encoded_as_a_refusal_in_the_candidates_term(trust, prevote):
     encoded = codec.encode(7, vote_of(trust, prevote=prevote))
     # The released layout and flags, independent of today's decoder.
     kind, group, term, flags, removed_by = struct.unpack(">BQqBi", encoded)
