@@ -12,16 +12,11 @@ Both files use the `checked_file` envelope. The checkpoint's payload is JSON:
     [[base, size, next offset, max timestamp, its offset, created ms, [damage, …]], …], {fact: value, …}], …],
     "key_values": [[log id, base64 of `key_value`'s payload], …], "lost_logs": [[log id, end offset], …]}
 
-A segment's damaged ranges and a log's facts (extra values by name) are omitted if empty. To allow downgrades,
-a file is written with the lowest version that can represent its content:
+A segment's damaged ranges and a log's facts (extra values by name) are omitted if empty. Version 2 added them, and
+version 3 lost logs (`LostLogs`). All versions are read, and the latest is written.
 
-1. no damaged ranges or facts
-2. damaged ranges and facts
-3. lost logs (`LostLogs`), whose replicas an older release would allow to vote
-
-Add data that an older release may drop as a new payload key or a new fact; releases from version 2 on
-preserve unknown ones. Data that an older release must not drop or misread needs a new version, which
-`LogState.version` returns for the logs concerned.
+Add data that the previous release may drop as a new payload key or a new fact; it preserves unknown ones. Data
+that it must not drop or misread needs a new version, written only for such data so that a rollback works.
 """
 
 import json
@@ -96,11 +91,6 @@ class LogState:
     segments: dict[int, SegmentState] = field(default_factory=dict)
     facts: dict[str, object] = field(default_factory=dict)
     """Extra JSON values by name. Those written by newer releases are preserved."""
-
-    @property
-    def version(self) -> int:
-        """The lowest checkpoint file version that can represent this entry."""
-        return 2 if self.facts or any(segment.damage for segment in self.segments.values()) else 1
 
     def encode(self) -> str:
         """Encode the entry as an element of the file's `logs` list."""
@@ -215,7 +205,6 @@ class Checkpoint:
 
 
 _KEYS = frozenset({"number", "wal_floor", "logs", "key_values", "lost_logs"})
-_LOST_LOGS_VERSION = 3
 
 
 def write_checkpoint(
@@ -226,14 +215,12 @@ def write_checkpoint(
     rows: list[str],
     key_values: Sequence[tuple[int, str]] = (),
     *,
-    version: int = VERSION,
     lost_logs: Mapping[int, int] | None = None,
     others: Mapping[str, object] | None = None,
 ) -> None:
     """Durably replace both copies of the checkpoint.
 
-    `rows` are the results of `LogState.encode`, and `version` is the highest `LogState.version`. `others` are
-    extra payload keys.
+    `rows` are the results of `LogState.encode`. `others` are extra payload keys.
     """
     pairs = ",".join(f'[{log_id},"{row}"]' for log_id, row in key_values)
     paths = [f"{directory}/{name}" for name in _COPIES]
@@ -242,9 +229,8 @@ def write_checkpoint(
     more = "".join(f",{json.dumps(key)}:{json.dumps(value)}" for key, value in others.items())
     if lost_logs:
         more += f',"lost_logs":{json.dumps(list(lost_logs.items()))}'
-        version = max(version, _LOST_LOGS_VERSION)
     payload = f'{{"number":{number},"wal_floor":{wal_floor},"logs":[{",".join(rows)}],"key_values":[{pairs}]{more}}}'
-    replace_files(disk, paths, seal(MAGIC, version, payload.encode()))
+    replace_files(disk, paths, seal(MAGIC, VERSION, payload.encode()))
 
 
 def read_checkpoint(disk: Disk, directory: str) -> Checkpoint | None:

@@ -112,7 +112,7 @@ class Checkpointer:
         self._started = 0
         self.error: OSError | StorageError | None = None
         """The error of the last run, or None if it succeeded."""
-        self._rows: dict[int, tuple[object, str, int]] = {}
+        self._rows: dict[int, tuple[object, str]] = {}
         self.lost_logs = initial.lost_logs
         """The end offset of each lost log by id, shared with `LostLogs.ends`."""
         self.others = initial.others
@@ -186,14 +186,12 @@ class Checkpointer:
                 self._row(log)  # fills the cache
         if self.before_write is not None:
             await self.before_write()
-        states = [self._row(log) for log in self._logs.values()]
+        rows = [self._row(log) for log in self._logs.values()]
         starts = [
             (log, log.local_start_offset)
             for log in self._logs.values()
             if log.local_start_offset != log.saved_start_offset
         ]
-        rows = [row for row, _ in states]
-        version = max((version for _, version in states), default=1)
         others = self.epoch_floors.added_to(self.others)
         key_values = self._key_value.rows()
         lost_logs = dict(self.lost_logs)
@@ -213,7 +211,6 @@ class Checkpointer:
                 lsn,
                 rows,
                 key_values,
-                version=version,
                 lost_logs=lost_logs,
                 others=others,
             )
@@ -290,8 +287,8 @@ class Checkpointer:
             self._context.indexes.write(segment, index, size)
         return None
 
-    def _row(self, log: Log) -> tuple[str, int]:
-        """Return the log's encoded entry and the file version that it requires."""
+    def _row(self, log: Log) -> str:
+        """Return the log's encoded entry."""
         failed_at = None
         if log.state.has_stopped or log.pinned_lsn >= 0:
             failed_at = self._context.flusher.held.end_before(log, log.durable_offset)
@@ -308,14 +305,14 @@ class Checkpointer:
         )
         cached = self._rows.get(log.log_id)
         if cached is not None and cached[0] == key:
-            return cached[1:]
+            return cached[1]
         state = log_state(log)
         state.facts = self.facts.get(log.log_id, {})
         if failed_at is not None:
             state.facts = {**state.facts, FAILED_AT: failed_at}
         row = state.encode()
-        self._rows[log.log_id] = (key, row, state.version)
-        return row, state.version
+        self._rows[log.log_id] = (key, row)
+        return row
 
     def forget(self, log: Log) -> None:
         self._rows.pop(log.log_id, None)

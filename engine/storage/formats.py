@@ -3,7 +3,7 @@
 A release that cannot read a file must leave the whole data directory unchanged, so the versions of all files
 that recovery reads are checked before any write.
 
-The checkpoint's version also covers the producer snapshots: raise `LogState.version` together with
+The checkpoint's version also covers the producer snapshots: raise `checkpoint.VERSION` together with
 `snapshots.VERSION`. Opening one more file per log would double the time of a clean start, so snapshots are
 checked only if there is no checkpoint. `.index` files are simply rebuilt.
 """

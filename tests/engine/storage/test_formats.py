@@ -9,7 +9,6 @@ from engine.model.ids import TopicPartition
 from engine.model.topic_config import TopicConfig
 from engine.storage.checked_file import ENVELOPE_BYTES, seal
 from engine.storage.checkpoint import MAGIC, read_checkpoint
-from engine.storage.damage import Damage
 from engine.storage.disk import HostDisk
 from engine.storage.errors import UnsupportedVersion
 from engine.wire.batch_header import parse_header
@@ -105,17 +104,16 @@ async def test_corrupt_version_is_not_treated_as_a_newer_release(tmp_path):
     await storage.close()
 
 
-async def test_checkpoint_uses_the_lowest_sufficient_version(tmp_path):
-    storage = await filled(tmp_path)
-    await storage.close()
-    assert version(tmp_path) == 1
+@pytest.mark.parametrize("stored", [1, 2, 3])
+async def test_checkpoint_of_any_version_is_read_and_rewritten_in_that_of_the_previous_release(
+    tmp_path, stored
+):
+    await (await filled(tmp_path)).close()
+    rewrite(tmp_path, stored, lambda _body: None)
     storage = await open_test_storage(tmp_path)
-    log = storage.logs[1]
-    log.segments[0].damage = (Damage(0, 1, 0, 40),)
-    log.segments_version += 1
-    await storage.checkpointer.run()
-    assert version(tmp_path) == 2
+    assert len(list(storage.logs[1].batches(0, 20))) == 20
     await storage.close()
+    assert version(tmp_path) == 3
 
 
 async def test_unknown_checkpoint_fields_are_preserved(tmp_path):
