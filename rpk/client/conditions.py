@@ -2,7 +2,6 @@
 
 from typing import TYPE_CHECKING
 
-from engine.model.health_entries import CONDITION, parse_entry
 from rpk.out.escape import one_line
 
 if TYPE_CHECKING:
@@ -40,15 +39,8 @@ def _merged(group: list[Json]) -> Json:
         "idle_s": latest["idle_s"],
         "count": sum(each["count"] for each in group),
         "explains": list(latest["explains"]),
-        "subject_node": _subject_node(latest),
+        "subject_node": latest["subject_node"],
     }
-
-
-def _subject_node(condition: Json) -> int:
-    if (node := condition.get("subject_node")) is not None:
-        return int(node)
-    node = parse_entry(CONDITION, condition["summary"]).node
-    return node if str(node) == condition["subject"] else -1
 
 
 def dated_summary(condition: Json) -> str:

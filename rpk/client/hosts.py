@@ -40,9 +40,9 @@ class Hosts:
 
     @classmethod
     def from_overview(cls, overview: Json) -> Hosts:
-        """Read a health overview. Earlier releases report no address."""
+        """Read a health overview."""
         return cls(
-            Host(each["host_id"], each.get("address") or each["host"], tuple(each["nodes"]))
+            Host(each["host_id"], each["address"], tuple(each["nodes"]))
             for each in overview.get("hosts") or ()
         )
 

@@ -24,7 +24,6 @@ from engine.model.health_entries import (
     REFUSED,
     UNVERIFIED,
     Entry,
-    parse_entry,
 )
 from engine.model.topic_config import TopicConfig
 from engine.partition.manager import CONTROLLER_LOG_ID
@@ -229,9 +228,6 @@ class ClusterView:
         yield from (Entry(UNVERIFIED, node, name) for name in self._partition_names(report.unverified))
         for text, (name, errno) in zip(report.failed, report.failed_fields, strict=False):
             yield Entry(DISK_FAILURE, node, name and f"{KAFKA_NAMESPACE}/{name}", errno, text)
-        yield from (
-            parse_entry(DISK_FAILURE, text, node) for text in report.failed[len(report.failed_fields) :]
-        )
 
     def _partition_names(self, log_ids: Collection[int]) -> tuple[str, ...]:
         if not log_ids:

@@ -29,7 +29,6 @@ from engine.controller.leaders import Leader, Leaders
 from engine.controller.members.forwarding import Delivered, ForwardedReport, Listings, Stamp
 from engine.controller.members.leadership_feed import PAGE_SIZE, LeadershipFeed
 from engine.metrics.rpc import NodeStatusMetrics
-from engine.model.health_entries import UNREACHED, parse_entry
 from engine.model.ids import NO_NODE
 from engine.raft.hubs import Links
 from engine.rpc import messages
@@ -108,7 +107,7 @@ class Report:
     under_pressure: bool = False
     """Whether the broker's disk is full, so that it rejects produce requests."""
     room_bytes: int = 0
-    """While the disk is full: how much it still stores for leaders that need it. Earlier releases send none."""
+    """While the disk is full: how much it still stores for leaders that need it."""
     damaged: list[str] = field(default_factory=list)
     """Partitions (topic/number) with damaged data on this broker's disk that is not repaired yet."""
     refilling: list[int] = field(default_factory=list)
@@ -123,7 +122,7 @@ class Report:
     failed: list[str] = field(default_factory=list)
     """Directories and partitions with disk errors, with the reason."""
     failed_fields: list[tuple[str | None, str | None]] = field(default_factory=list)
-    """The partition (topic/number) and the errno of each item of `failed`. Earlier releases send none."""
+    """The partition (topic/number) and the errno of each item of `failed`."""
     set_aside: list[str] = field(default_factory=list)
     """Orphaned logs that were moved to a separate directory, with their paths."""
     clock_jump_s: int = 0
@@ -138,7 +137,7 @@ class Report:
     unfit: str = ""
     """Why the broker should not lead, as a value of `raft.fitness.Unfit`; empty if it is fit."""
     sync_ms: int = -1
-    """The broker's rounded sync latency; -1 from earlier releases."""
+    """The broker's rounded sync latency; -1 if it reports none."""
     clean_start_ms: int = 0
     """When the process started, if it followed a clean shutdown; otherwise 0."""
     maintenance: list[int] = field(default_factory=list)
@@ -146,7 +145,7 @@ class Report:
     controller_offset: int = -1
     """The offset after the last replayed controller record. Only the controller leader sets it."""
     access_offset: int = -1
-    """The offset after the last of those records that may change permissions. Sent from cluster version 27 on."""
+    """The offset after the last of those records that may change permissions."""
     fenced: bool = False
 
 
@@ -469,8 +468,6 @@ class Gossip:
     def _note_unreachable(self, node_id: int, other: _Peer, response: messages.GossipResponse) -> None:
         """Record whether a peer can connect to this broker, and why not."""
         reason, errno = response.unreached, response.unreached_errno
-        if reason and errno is None:
-            errno = parse_entry(UNREACHED, reason).errno
         if bool(reason) != bool(other.unreached):
             self._encoded_report = None
         other.unreached = reason

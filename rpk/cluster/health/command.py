@@ -66,7 +66,7 @@ OUTPUT = {
     "object_storage_problems": "list of {kind, nodes, partitions, waiting_bytes, reason}; current object storage problems. "
     "Does not affect is_healthy",
     "entries": "list of {kind, node, partition, errno, detail}; the items of the list that kind names, as fields. "
-    "Absent if the broker runs an earlier release",
+    "Absent on Redpanda",
     "conditions": "list of {kind, area, severity, resource, subject, subject_node, summary, cause, fix, nodes, since_ms, age_s, idle_s, "
     "count, explains}; problems that the brokers report, with severity critical or warning. Does not affect is_healthy",
     "not_checked": "list of {check, reason}; conditions that could not be read",

@@ -75,7 +75,7 @@ def own_conditions(client: AdminClient) -> Conditions:
 def _not_checked(nodes: Sequence[int], hidden: int, hosts: Hosts) -> list[Json]:
     items = []
     if nodes:
-        reason = "down, not responding, or on an earlier release"
+        reason = "down or not responding"
         items.append({"check": f"the conditions of {hosts.name(nodes)}", "reason": reason})
     if hidden:
         reason = "this user lacks the DESCRIBE permission on their resources"

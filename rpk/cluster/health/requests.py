@@ -94,7 +94,7 @@ def add_details(client: AdminClient, overview: Json) -> None:
 
 
 def _unusable_partitions(client: AdminClient, overview: Json) -> list[Json]:
-    """Derive `unusable_partitions` for Redpanda and earlier releases, which do not report it."""
+    """Derive `unusable_partitions` for Redpanda, which does not report it."""
     disabled = [
         f"{each['ns']}/{each['topic']}/{each['partition_id']}"
         for each in _optional(client, lambda at: client.partitions.all(disabled_only=True, address=at)) or ()

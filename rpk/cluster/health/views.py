@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from engine.model.health_entries import Entry, parse_entry
+from engine.model.health_entries import Entry
 from rpk.client.admin import Json
 from rpk.client.hosts import Hosts
 
@@ -96,11 +96,11 @@ def _broken_links(views: Sequence[BrokerView], best: BrokerView) -> list[str]:
 
 
 def entries(overview: Json, kind: str) -> list[Entry]:
-    """Return the items of one of the overview's lists as fields."""
-    if "entries" not in overview:
-        return [parse_entry(kind, text) for text in overview.get(kind) or ()]
+    """Return the items of one of the overview's lists as fields. Redpanda has no such lists."""
     return [
-        Entry(*(each[key] for key in Entry._fields)) for each in overview["entries"] if each["kind"] == kind
+        Entry(*(each[key] for key in Entry._fields))
+        for each in overview.get("entries", ())
+        if each["kind"] == kind
     ]
 
 

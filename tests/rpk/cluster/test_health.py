@@ -11,6 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
+from engine.model.health_entries import DISK_FAILURE, Entry
 from rpk.cluster.health import command as health_command
 from rpk.cluster.health import requests as health_requests
 from rpk.cluster.health.hints import main_hint
@@ -166,7 +167,7 @@ def condition(node, kind="limit", **more):
     return {
         "node_id": node, "kind": kind, "area": "limits", "severity": "warning", "resource": "cluster", "subject": "",
         "summary": f"{kind} is reached", "cause": "10 of 10", "fix": f"raise {kind}", "age_s": 30, "idle_s": 0,
-        "count": 2, "explains": [], "since_ms": 1000, **more,
+        "count": 2, "explains": [], "since_ms": 1000, "subject_node": -1, **more,
     }  # fmt: skip
 
 
@@ -245,11 +246,13 @@ def test_skipped_checks_are_listed_and_pass_strict(admin_api, health_and_doctor,
 
 @pytest.mark.parametrize("is_reported", [True, False])
 def test_open_file_limit_is_not_blamed_on_the_disk(admin_api, health_and_doctor, is_reported):
+    entry = Entry(DISK_FAILURE, 1, "kafka/t/0", "EMFILE", "t/0: [Errno 24] Too many open files")
     failed = overview(
         is_healthy=False,
         unhealthy_reasons=["under_replicated_partitions", "disk_failures"],
         under_replicated_partitions=["kafka/t/0"],
-        disk_failures=["node 1: t/0: [Errno 24] Too many open files"],
+        disk_failures=[entry.text],
+        entries=[entry._asdict()],
     )
     limit = condition(1, "open_file_limit", fix="set LimitNOFILE", explains=["disk_failures"])
     host = admin_api(0, {OVERVIEW: failed, **conditions(*[limit] * is_reported)})
@@ -398,7 +401,10 @@ def test_a_host_with_one_shard_left_keeps_its_name(admin_api, health_and_doctor)
 def test_a_problem_of_all_shards_is_reported_once(admin_api, health_and_doctor):
     shards = HOSTS[1]["nodes"]
     listed = conditions(
-        *(condition(node, subject=str(node), summary=f"broker {node} rests") for node in shards)
+        *(
+            condition(node, subject=str(node), subject_node=node, summary=f"broker {node} rests")
+            for node in shards
+        )
     )
     slow = [{"node_id": node, "sync_ms": 200} for node in shards]
     host = admin_api(

@@ -5,6 +5,7 @@ from contextlib import nullcontext
 
 import pytest
 
+from engine.model.health_entries import REFILLING, REFUSED, Entry
 from rpk.client import admin
 from rpk.cluster.health.hints import main_hint
 from rpk.cluster.health.views import BrokerView, combine
@@ -18,7 +19,7 @@ OVERVIEW = {
     "controller_id": 0,
     "all_nodes": [0, 1, 2, 3, 4, 5],
     "nodes_down": [2, 5],
-    "hosts": [{"host_id": "c-id", "host": "c", "nodes": [2, 5]}],
+    "hosts": [{"host_id": "c-id", "host": "c", "address": "c", "nodes": [2, 5]}],
 }
 REPLACED = {
     "kind": "replaced_broker_still_registered", "area": "brokers", "severity": "warning", "subject": "2", "subject_node": 2,
@@ -157,12 +158,13 @@ def test_blocked_operations_print_the_cause_and_the_fix(invoke, responses, comma
     [
         ({}, "decommission c-id --force --wait"),
         (LOST, "--from-nodes 2,5"),
-        (LOST | {"refilling_replicas": ["kafka/t/0 on node 1"]}, "--from-nodes 1,2,5"),
+        (LOST | {"entries": [Entry(REFILLING, 1, "kafka/t/0")._asdict()]}, "--from-nodes 1,2,5"),
         (LOST | {"controller_id": -1, "nodes_down": [1, 2, 4, 5]}, "--from-nodes 1,2,4,5"),
         (
             {
                 "nodes_down": [2],
                 "refused_nodes": ["node 2: it expects node 2 at this address"],
+                "entries": [Entry(REFUSED, 2, detail="it expects node 2 at this address")._asdict()],
                 "conditions": [REPLACED],
             },
             "remove",

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 import engine
+from engine.model.health_entries import DISK_FAILURE, Entry
 from rpk.client.hosts import Hosts
 from rpk.cluster.health import cluster_checks
 from rpk.cluster.health.causes import fold
@@ -17,13 +18,14 @@ from rpk.cluster.health.views import BrokerView
 from rpk.out.fix import Fix
 
 
-def diagnosis(*conditions, **problems):
+def diagnosis(*conditions, entries=(), **problems):
     overview = {
         "is_healthy": not problems,
         "unhealthy_reasons": list(problems),
         **dict.fromkeys(("broken_links", "nodes_in_recovery_mode", "slow_disks", "unusable_partitions"), ()),
         "object_storage_problems": (),
         "conditions": conditions,
+        "entries": entries,
         **problems,
     }
     return fold(cluster_findings(overview, ()))
@@ -50,8 +52,15 @@ def condition(kind, nodes=(1,), subject="", explains=(), count=1):
 
 
 def test_a_condition_does_not_explain_the_disk_of_another_broker():
-    failures = ["node 1: t/0: Too many open files", "node 2: t/1: Input/output error"]
-    disk, limit = diagnosis(condition("limit", explains=["disk_failures"]), disk_failures=failures)
+    failures = [
+        Entry(DISK_FAILURE, 1, "kafka/t/0", "EMFILE", "t/0: Too many open files"),
+        Entry(DISK_FAILURE, 2, "kafka/t/1", "EIO", "t/1: Input/output error"),
+    ]
+    disk, limit = diagnosis(
+        condition("limit", explains=["disk_failures"]),
+        disk_failures=[each.text for each in failures],
+        entries=[each._asdict() for each in failures],
+    )
     assert (limit.severity, limit.effects) == (
         FATAL,
         ("1 storage failure on broker 1: t/0: Too many open files",),

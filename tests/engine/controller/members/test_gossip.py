@@ -125,7 +125,6 @@ async def test_malformed_gossip_is_rejected_and_mistyped_report_fields_are_ignor
     [
         ("host:1: in other words", "EMFILE", "peer_open_file_limit"),
         ("host:1: Too many open files", "", "advertised_rpc_address_unreachable"),
-        ("host:1: Too many open files", None, "peer_open_file_limit"),  # from an earlier release
     ],
 )
 async def test_a_peer_without_file_descriptors_is_recognized_by_its_errno(monkeypatch, reason, code, kind):
