@@ -33,7 +33,6 @@ CONNECTIONS_MAX = 256
 """The default connection limit."""
 PRELOAD_AFTER_S = 2.0
 KEEP_ALIVE_S = 60
-# Released versions of rpk match "requires TLS".
 TLS_REQUIRED_RESPONSE = (
     b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nX-Error-Reason: TLS_REQUIRED\r\nContent-Length: 32\r\n\r\n"
     b"this port requires TLS: https://"

@@ -144,19 +144,12 @@ def token_hint(response: Response) -> str | None:
 
 def reason_of(response: Response) -> str:
     """Return the stable name of an error response, or "" if it has none."""
-    return response.headers.get("x-error-reason") or _legacy_reason(_message(response.body))
+    return response.headers.get("x-error-reason") or _redpanda_reason(_message(response.body))
 
 
-def _legacy_reason(message: str) -> str:
-    """Name an error of Redpanda or of an earlier release, which send only its text."""
-    phrases = {
-        "already exists": "ALREADY_EXISTS",
-        "data_transforms_enabled": "TRANSFORMS_DISABLED",
-        "still being planned": "STILL_PLANNING",
-        "Nothing here needs a license": "NO_LICENSE_NEEDED",
-        "requires TLS": "TLS_REQUIRED",
-        "http_allowed_hosts": "HOST_NOT_ALLOWED",
-    }
+def _redpanda_reason(message: str) -> str:
+    """Name an error of Redpanda, which sends only its text."""
+    phrases = {"already exists": "ALREADY_EXISTS", "data_transforms_enabled": "TRANSFORMS_DISABLED"}
     return next((reason for phrase, reason in phrases.items() if phrase in message), "")
 
 

@@ -1,12 +1,12 @@
 """The requests that decommission a broker or a host."""
 
 import math
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from rpk.client import admin
-from rpk.client.hosts import id_ranges
 from rpk.cluster.partitions import move_progress
-from rpk.out.errors import NotFound, OperationFailed, TransientError
+from rpk.out.errors import NotFound, TransientError
 from rpk.system.polling import Polling
 
 if TYPE_CHECKING:
@@ -19,21 +19,15 @@ def set_decommission(client: AdminClient, target: Target, *, enabled: bool) -> N
     """Start or cancel the decommission of all brokers of the target."""
     if target.host is None:
         (client.brokers.decommission if enabled else client.brokers.recommission)(target.node)
-        return
-    try:
+    else:
         client.brokers.set_host_decommission(target.host.host_id, enabled=enabled)
-    except NotFound:
-        _require_removed(client, target)
-        raise
 
 
 def decommission_status(client: AdminClient, target: Target) -> Json:
     """Return the progress of the target's decommission."""
     if target.host is not None:
-        try:
+        with suppress(NotFound):  # the cluster remembers removed brokers, but not their hosts
             return client.brokers.host_decommission_status(target.host.host_id)
-        except NotFound:  # the cluster remembers removed brokers, but not their hosts
-            _require_removed(client, target)
     return client.brokers.decommission_status(target.node)
 
 
@@ -65,13 +59,4 @@ def wait_until_removed(
         raise TransientError(
             f"{target.name} is still being decommissioned",
             hint=f"check progress with {follow or f'rpk cluster brokers decommission-status {target.node}'}",
-        )
-
-
-def _require_removed(client: AdminClient, target: Target) -> None:
-    """Raise if the host that was not found is a member: the responding broker then lacks the route."""
-    if members := [each["node_id"] for each in client.brokers.all() if each["node_id"] in target.nodes]:
-        raise OperationFailed(
-            f"the cluster did not accept {target.name} as a whole, as earlier releases do not",
-            hint=f"finish the upgrade, or run the command for each of its brokers: {id_ranges(members)}",
         )

@@ -60,7 +60,7 @@ def reports(run: Run, address: str, *, per_broker: bool) -> Iterator[tuple[str, 
     names = BROKER_REPORTS if per_broker else CLUSTER_REPORTS
     for name, response in responses(run, address, [*names, CONDITIONS], _report):
         if name == CONDITIONS and isinstance(response, NotFound):
-            continue  # Redpanda and earlier releases
+            continue  # Redpanda
         if (
             name == CONDITIONS
             and per_broker

@@ -100,12 +100,10 @@ class HostSetup:
     def _count_shards(self, planned: Server) -> int:
         """Return the number of shards that rpk on the host chooses for the planned file."""
         mode, draft = f"{self._rpk} redpanda mode", f"{CONFIG}.new"
-        # --file may name a release whose mode command has no --smp; such a host runs one shard.
         script = f"""
 trap 'rm -f {draft}' EXIT
 umask 022; mkdir -p {os.path.dirname(CONFIG)} && rm -f {draft} && (umask 077; cat >{draft}) || exit
-if {mode} production --smp auto --config {draft} >/dev/null; then cat {draft}
-else usage=$({mode} --help) && ! echo "$usage" | grep -q -e --smp; fi
+{mode} production --smp auto --config {draft} >/dev/null && cat {draft}
 """
         text = self._host.run(script, timeout_s=STEP_S, stdin=dump(planned.config))
         return as_int(parse_mapping(text, draft).get("rpk", {}).get("smp")) or 1

@@ -50,9 +50,9 @@ def warn_about_risks(run: Run) -> None:
         )
     for name, member in hosts.items():
         if error := errors.get(member.node_id):
-            cause = "its release has no restart probes" if error.code == 404 else error.message
-            warn = run.out.caution if error.code == 404 else run.out.warning
-            warn(f"cannot check which partitions the restart of {name} interrupts: {cause}")
+            run.out.warning(
+                f"cannot check which partitions the restart of {name} interrupts: {error.message}"
+            )
     named: set[str] = set()
     for risk, (effect, advice) in _EFFECTS.items():
         partitions = {name for found in risks.values() for name in found.get(risk, ())} - named

@@ -192,7 +192,6 @@ class UserService:
         (outcome,) = await self._controller.alter_users([change], timeout_ms=TIMEOUT_MS)
         if outcome.error is ErrorCode.DUPLICATE_RESOURCE and change.exists is False:
             # Redpanda's text: its Helm chart looks for it, and then updates the user instead.
-            # Earlier releases of rpk match "User already exists".
             raise ChangeRefused(
                 400, f"Creating user: User already exists ({outcome.message})", "ALREADY_EXISTS"
             )

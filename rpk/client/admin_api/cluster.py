@@ -101,11 +101,11 @@ class Cluster(Area):
         return self._get("cluster/slow_disks", address=address)
 
     def conditions(self, address: str | None = None) -> Json:
-        """Return the brokers' active conditions. Raises NotFound on Redpanda and on earlier releases."""
+        """Return the brokers' active conditions. Raises NotFound on Redpanda."""
         return self._get("cluster/conditions", address=address)
 
     def condition_history(self) -> Json:
-        """Return the brokers' ended conditions. Raises NotFound on Redpanda and on earlier releases."""
+        """Return the brokers' ended conditions. Raises NotFound on Redpanda."""
         return self._get("cluster/conditions/history")
 
     def enterprise_features(self) -> Json:
@@ -155,6 +155,6 @@ class Config(Area):
         return self._client.put(path("cluster_config"), body, **query)
 
     def _merges_edits(self) -> bool:
-        """Whether the cluster applies list edits itself. Redpanda and earlier releases accept only whole values."""
+        """Whether the cluster applies list edits itself. Redpanda accepts only whole values."""
         features = self._get("features").get("features") or ()
         return any(each["name"] == "list_edits" and each["state"] == "active" for each in features)

@@ -184,7 +184,7 @@ def write_properties(
 
 
 def _without_masks(client: AdminClient, upserts: Mapping[str, Json]) -> dict[str, Json]:
-    """Restore the credentials of masked URLs for brokers that would store the mask: Redpanda and earlier releases.
+    """Restore the credentials of masked URLs for brokers that would store the mask, as Redpanda does.
 
     Those brokers return the credentials. Other brokers return the mask, and restore the credentials themselves.
     """

@@ -1,7 +1,7 @@
 """`rpk cluster maintenance disable`."""
 
 from rpk.client import admin
-from rpk.cluster.maintenance.drain import host_status, set_maintenance
+from rpk.cluster.maintenance.drain import host_status
 from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, find_host
 from rpk.config.run import current
 from rpk.out.output import DONE_FIELDS
@@ -27,7 +27,7 @@ def command(
         brokers = client.brokers.all()
         target = find_host(brokers, broker)
         client.brokers.describe(target.node)
-        set_maintenance(client, target, enabled=False)
+        client.brokers.set_maintenance(target.node, enabled=False)
     if host_status([each for each in brokers if each["node_id"] in target.nodes])["draining"]:
         run.out.done(f"Successfully disabled maintenance mode for {target.name}.", **target.fields)
     else:

@@ -5,20 +5,9 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from rpk.client.admin import AdminClient, Json
-    from rpk.cluster.targets import Target
+    from rpk.client.admin import Json
 
 _COUNTS = ("partitions", "eligible", "transferring", "failed")
-
-
-def set_maintenance(client: AdminClient, target: Target, *, enabled: bool) -> None:
-    """Enable or disable maintenance mode on all brokers of the target."""
-    client.brokers.set_maintenance(target.node, enabled=enabled)
-    if target.host is None or client.dry_run:
-        return
-    for each in client.brokers.all():  # earlier releases change only the named shard
-        if each["node_id"] in target.nodes and each["maintenance_status"]["draining"] != enabled:
-            client.brokers.set_maintenance(each["node_id"], enabled=enabled)
 
 
 def host_status(shards: Sequence[Json]) -> Json:

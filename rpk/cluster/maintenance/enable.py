@@ -5,7 +5,7 @@ from typing import Annotated
 from typer import Option
 
 from rpk.client import admin
-from rpk.cluster.maintenance.drain import host_status, set_maintenance
+from rpk.cluster.maintenance.drain import host_status
 from rpk.cluster.targets import TARGET_FIELDS, BrokerOrHost, Target, find_host
 from rpk.config.run import Run, current
 from rpk.out.errors import TransientError
@@ -35,7 +35,7 @@ def command(
     with admin.connect(run) as client:
         target = find_host(client.brokers.all(), broker)
         client.brokers.describe(target.node)
-        set_maintenance(client, target, enabled=True)
+        client.brokers.set_maintenance(target.node, enabled=True)
     if wait and not client.dry_run:
         _wait_until_drained(run, target)
     run.out.done(f"Successfully enabled maintenance mode for {target.name}.", **target.fields)

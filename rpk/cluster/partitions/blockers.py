@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 def describe_blockers(balancer_status: Json) -> list[str]:
-    """Return one line for each problem, with its fix. Redpanda and earlier releases report none."""
+    """Return one line for each problem, with its fix. Redpanda reports none."""
     return [
         f"{each['summary']} ({each['cause']}): {each['fix']}"
         for each in balancer_status.get("blockers") or ()

@@ -24,7 +24,7 @@ Response = Mapping[str, Any]
 
 
 def fields(response: Response) -> dict[str, Any]:
-    """Return the plan's fields from a response. Earlier releases send none."""
+    """Return the plan's fields from a response. Redpanda sends none."""
     return {name: response[name] for name in FIELDS if name in response}
 
 

@@ -11,8 +11,7 @@ from rpk.client.http.messages import Response
     [
         (400, "TLS_REQUIRED", "reworded", "PLAINTEXT_TO_TLS"),
         (403, "HOST_NOT_ALLOWED", "reworded", "HOST_NOT_ALLOWED"),
-        (400, "", "this port requires TLS: https://", "PLAINTEXT_TO_TLS"),
-        (403, "", "add the name to the cluster property http_allowed_hosts", "HOST_NOT_ALLOWED"),
+        (400, "", "role 'requires TLS' is invalid", "HTTP_400"),
         (400, "ALREADY_EXISTS", "role 'requires TLS' already exists", "HTTP_400"),
     ],
 )

@@ -64,11 +64,9 @@ def test_a_file_is_completed_and_keeps_its_values_and_comments(configure, text):
     assert "redpanda:" in path.read_text().splitlines()
 
 
-def test_only_a_release_that_cannot_count_shards_falls_back_to_one(configure):
-    script = 'case "$*" in *--smp*) echo "error: no count" >&2; exit 2 ;; *--help) exec echo {} ;; esac'
-    assert read_mapping(str(configure(None, script.format("--dry-run"))))["rpk"]["smp"] == 1
+def test_a_failure_to_count_shards_is_reported(configure):
     with pytest.raises(OperationFailed, match="no count"):
-        configure(None, script.format("--smp"))
+        configure(None, 'case "$*" in *--smp*) echo "error: no count" >&2; exit 2 ;; esac')
 
 
 def test_the_warnings_of_tune_and_check_are_passed_on(host):

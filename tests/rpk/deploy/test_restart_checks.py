@@ -5,13 +5,12 @@ import pytest
 from rpk.client import admin
 from rpk.config.run import Run
 from rpk.deploy import restart_checks, rolling
-from rpk.out.errors import NotFound, TransientError, Unhealthy
+from rpk.out.errors import TransientError, Unhealthy
 from tests.support.brokers.cluster import ClusterProcesses
 from tests.support.fakes.admin import FakeAdmin
 from tests.support.ports import free_ports
 
 HOSTS = ("a", "b", "c")
-NO_PROBES = NotFound("Not found", code=404)
 
 
 @pytest.mark.integration
@@ -67,12 +66,9 @@ def test_a_host_that_stays_out_of_sync_is_named(probes_of_b):
     assert raised.value.cause == "only 99% of the replicas of b are in sync"
 
 
-def test_a_release_without_probes_is_restarted_with_a_warning_on_a_terminal(probes_of_b, capsys, monkeypatch):
-    probes_of_b.append(NO_PROBES)
+def test_a_host_that_cannot_report_its_risks_is_named(probes_of_b, capsys):
+    probes_of_b.append(TransientError("b is starting"))
     restart_checks.warn_about_risks(Run())
-    assert capsys.readouterr().err == ""
-    monkeypatch.setattr("rpk.out.output.Output.is_attended", True)
-    assert rolling.prepare(Run()) == 3
     assert capsys.readouterr().err == (
-        "warning: cannot check which partitions the restart of b interrupts: its release has no restart probes\n"
+        "warning: cannot check which partitions the restart of b interrupts: b is starting\n"
     )
