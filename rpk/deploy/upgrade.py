@@ -10,6 +10,7 @@ from typing import Annotated
 from typer import Option
 
 import engine
+from engine.controller.tables.versions import SUPPORTED
 from rpk.client import admin
 from rpk.config.run import Run, current
 from rpk.config.shared_flags import SshConfig
@@ -47,6 +48,8 @@ OUTPUT = {
 }
 NEW_SUFFIX, PREVIOUS_SUFFIX = ".next", ".former"
 """Suffixes of the new and the previous program while a host is upgraded."""
+PREVIOUS_RELEASE = "0.2.20270109111908"
+"""The last release that runs at cluster versions below `SUPPORTED.earliest`, and activates that one."""
 
 
 class UpgradeFailed(OperationFailed):
@@ -92,6 +95,8 @@ def command(
             for server in inspected:
                 check_server(server, target, is_explicit=to is not None)
             remaining = [server for server in inspected if not is_upgraded(server, target)]
+            if remaining:
+                check_cluster_version(run, target)
             if dry_run:
                 changes = changed_defaults(run, remaining, target)
                 if remaining:
@@ -116,6 +121,21 @@ def check_server(server: Server, target: Release, *, is_explicit: bool) -> None:
         raise OperationFailed(
             f"{server.name} runs {running_version(server)}, which is newer than this rpk, {target.version}",
             hint="pass the release in --to; a rollback needs that flag too",
+        )
+
+
+def check_cluster_version(run: Run, target: Release) -> None:
+    """Raise OperationFailed if the cluster's active version is too low for a rolling upgrade to the target."""
+    if _numbers(target.version) <= _numbers(PREVIOUS_RELEASE):
+        return
+    with admin.connect(run) as client:
+        version = client.cluster.version()
+    if version < SUPPORTED.earliest:
+        raise OperationFailed(
+            f"cannot upgrade the running cluster to {target.version}",
+            cause=f"it has cluster version {version}, and a rolling upgrade needs {SUPPORTED.earliest}",
+            hint=f"first upgrade to {PREVIOUS_RELEASE} and let it activate version {SUPPORTED.earliest}, or stop all "
+            "brokers and start them with the new release; see docs/upgrading.md",
         )
 
 

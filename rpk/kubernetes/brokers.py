@@ -113,7 +113,10 @@ class Brokers:
 
     def _execute(self, step: Step) -> str | None:
         """Execute a step. Return a status message if it is delayed or still in progress."""
-        if step.action == "restart" and (problem := self._template_problem()):
+        # Without a responding broker, the cluster is stopped, and the new image upgrades its data.
+        if step.action in ("restart", "replace") and self._members and (problem := self._version_problem()):
+            return f"refusing to {step.action} pod {step.number}: {problem}"
+        if step.action == "restart" and (problem := self._trust_problem()):
             return f"refusing to restart pod {step.number}: {problem}"
         if step.action == "restart" and (delay := self._restart_delay(step.number)):
             return f"waiting to restart pod {step.number}: {delay}"
@@ -130,15 +133,22 @@ class Brokers:
                 self._change()
         return None
 
-    def _template_problem(self) -> str | None:
-        """Return why a broker that starts from the current pod template could not rejoin the cluster."""
+    def _version_problem(self) -> str | None:
+        """Return why the template's image, which the operator runs too, cannot join the running brokers."""
         with self._admin(*range(self._set.spec.replicas)) as client:
             version = client.cluster.version()
-        if version > SUPPORTED.latest:  # the operator runs the template's image
+        mismatch = f"the cluster has version {version}, and the image supports {SUPPORTED}"
+        if version > SUPPORTED.latest:
+            return f"{mismatch}; go back to the newer image"
+        if version < SUPPORTED.earliest:
             return (
-                f"the cluster has version {version}, and the image supports {SUPPORTED}; "
-                "go back to the newer image"
+                f"{mismatch}; first upgrade to an image that activates version {SUPPORTED.earliest}, "
+                "or delete all broker pods at once"
             )
+        return None
+
+    def _trust_problem(self) -> str | None:
+        """Return why the running brokers would not trust the certificate of the current pod template."""
         target = _tls_secret(self._set.spec.template)
         for name in sorted({_tls_secret(pod) for pod in self._pods} - {target}):
             # If the previous Secret is deleted, only a restart lets its pods recover.

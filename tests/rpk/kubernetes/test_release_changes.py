@@ -275,6 +275,15 @@ def test_no_broker_restarts_with_an_image_older_than_the_cluster(serving, monkey
     serving.operate(lambda: serving.pods() != pods)
 
 
+def test_no_broker_restarts_with_an_image_too_new_for_a_rolling_upgrade(serving, monkeypatch):
+    pods = serving.pods()
+    serving.upgrade("image=localhost/rpk:newer")
+    later = SUPPORTED.latest + 1
+    monkeypatch.setattr(brokers, "SUPPORTED", type(SUPPORTED)(earliest=later, latest=later))
+    serving.operate(lambda: f"an image that activates version {later}" in serving.annotation("status"))
+    assert serving.pods() == pods
+
+
 def test_the_ca_changes_only_in_steps(serving):
     trust, switch, new = create_rotation_secrets(serving.plane, serving.name)
     before, pods = serving.generations(), serving.pods()
