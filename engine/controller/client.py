@@ -15,7 +15,6 @@ from engine.base.errors import invariant
 from engine.base.pace import paced
 from engine.config.list_edits import ListEdit
 from engine.controller.backend import PartitionBackend
-from engine.controller.decisions.cluster_config import without_edits
 from engine.controller.decisions.commands import (
     UNSET,
     AclOutcome,
@@ -64,7 +63,6 @@ from engine.controller.standing import Standing
 from engine.controller.submissions import Submission, record_submission
 from engine.controller.tables.records import Json
 from engine.controller.tables.topics import Archive, TopicMetadata
-from engine.controller.tables.versions import LIST_EDITS, MIN_INSYNC_DEFAULT
 from engine.controller.writer import Writer
 from engine.model.ids import NO_TOPIC_ID, ProducerId, TopicId
 from engine.model.topic_name import STATE_TOPICS
@@ -80,7 +78,6 @@ LEADERS_WAIT_S_MAX = 5.0
 PARTITIONS_PER_ITERATION = 1_000
 """New partitions whose leaders are looked up per event loop iteration."""
 ARCHIVE_ATTEMPTS_MAX = 10
-MIN_INSYNC = "default_min_insync_replicas"
 
 
 class ControllerClient(ControllerQueries):
@@ -224,18 +221,11 @@ class ControllerClient(ControllerQueries):
         This broker's copy of the properties may be stale. Callers must neither omit a change that seems to be in
         effect already, nor compute a list from that copy instead of passing `edits`.
         """
-        # Checked here, because a leader of an earlier release would store it as an unknown property.
-        if upserts.get(MIN_INSYNC, 1) != 1 and not self.state.features.has(MIN_INSYNC_DEFAULT):
-            raise CommandRefused(
-                f"{MIN_INSYNC}: some brokers run a release that ignores it: upgrade them first"
-            )
         command = SetClusterConfig(
             upserts=dict(upserts), removes=tuple(removes), is_first_start=is_first_start
         )
         if edits:
             command = EditClusterConfig(upserts=command.upserts, removes=command.removes, edits=tuple(edits))
-            if not self.state.features.has(LIST_EDITS):
-                command = without_edits(command, self.state.config.values)
         return (await self.execute(command, timeout_ms)).version
 
     async def alter_users(
@@ -372,7 +362,7 @@ class ControllerClient(ControllerQueries):
         submission = Submission(command, is_dry_run())
         record_submission(submission)
         if submission.is_dry_run:
-            # Decide locally: a leader of an earlier release would execute the command.
+            # Decide locally: the leader would execute the command.
             await self.catch_up(timeout_ms=timeout_ms)
             submission.decision = replace(decide(self.state, command, self.limits), records=[])
         else:

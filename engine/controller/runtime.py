@@ -26,7 +26,7 @@ from engine.controller.errors import (
 from engine.controller.leader_route import TIMEOUT_MS_MAX
 from engine.controller.queries import PeerStatus
 from engine.controller.record_log import RecordLog
-from engine.controller.tables.versions import join_error
+from engine.controller.tables.versions import join_error, resumed_version
 from engine.model.ids import NodeId
 
 logger = logging.getLogger(__name__)
@@ -80,7 +80,8 @@ class Controller(ControllerClient):
         `RegistrationRefused`, or what the log raises. `is_copy`: whether the storage found that its files are a copy.
         """
         await self._applier.catch_up()
-        error = join_error(self.state.features.version, registration.versions)
+        versions = registration.versions
+        error = join_error(resumed_version(self.state.features.version, versions), versions)
         if error is not None:
             raise RegistrationRefused(error)
         if registration.node_id in self.state.brokers.removed:

@@ -66,11 +66,10 @@ class TopicEntries:
             **with_safe_policy(topic.name, topic.configs),
             "replication.factor": str(topic.replication_factor),
         }
-        version = self._controller.state.features.version
         entries = []
         for name, entry in TOPIC_PROPERTIES.items():
             override = configs.get(name)
-            if override is None and (entry.default is None or entry.since > version):
+            if override is None and entry.default is None:
                 continue
             if (name, override) not in self._entries:
                 self._entries[name, override] = self._build(entry, override)

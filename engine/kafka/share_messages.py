@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from engine.controller.tables.versions import SHARE_GROUPS
 from engine.coordinator.share.delivery import AcknowledgementBatch
 from engine.coordinator.share.messages import TopicIdPartition
 from engine.kafka import leader_hints
@@ -26,7 +25,7 @@ def refusal(
     request: ShareFetchRequest | ShareAcknowledgeRequest, context: RequestContext
 ) -> dict[str, object] | None:
     """Return the error response if the request is unsupported or lacks required ids, or None."""
-    if not context.services.controller.state.features.has(SHARE_GROUPS) or not context.services.share_groups:
+    if not context.services.share_groups:
         return {"error_code": ErrorCode.UNSUPPORTED_VERSION}
     if not request.group_id or not request.member_id:
         return {

@@ -1,7 +1,6 @@
 """Drops the Iceberg tables of deleted topics.
 
-The controller records each drop until its leader has carried it out. Below cluster version 27, the broker that
-wrote the table tries once instead.
+The controller records each drop until its leader has carried it out.
 """
 
 import asyncio
@@ -12,12 +11,9 @@ from uuid import UUID
 
 from engine.base.conditions import Kind
 from engine.controller.decisions.commands import FinishTableDrop
-from engine.controller.decisions.delete_topics import drops_table
 from engine.controller.errors import ControllerError
 from engine.controller.runtime import Controller
 from engine.controller.tables.outside_work import TableDropBegun
-from engine.controller.tables.topics import TopicMetadata
-from engine.controller.tables.versions import TABLE_DROPS
 from engine.lakehouse.errors import TableError
 from engine.lakehouse.settings import DEAD_LETTER_SUFFIX
 from engine.lakehouse.table_offsets import request_offsets
@@ -54,19 +50,12 @@ class TableDropper:
     def __init__(self, controller: Controller, network: RpcNetwork) -> None:
         self._controller = controller
         self._network = network
-        self._unrecorded: list[TableDropBegun] = []
         self._retry_s: dict[TableDropBegun, float] = {}
         """When each failed drop is due again."""
 
-    def topic_deleted(self, topic: TopicMetadata) -> None:
-        """Note the deletion of a topic whose table this broker writes."""
-        state = self._controller.state
-        if not state.features.has(TABLE_DROPS) and drops_table(state, topic):
-            self._unrecorded.append(TableDropBegun(topic_id=topic.topic_id, name=topic.name))
-
     def pending_names(self) -> set[str]:
         """Return the topic names whose tables must not be written, because a drop is pending."""
-        return {drop.name for drop in (*self._unrecorded, *self._controller.state.table_drops.by_id.values())}
+        return {drop.name for drop in self._controller.state.table_drops.by_id.values()}
 
     def due(self) -> list[TableDropBegun]:
         """Return the drops to try now, and forget the failures of those that no longer fall to this broker."""
@@ -75,22 +64,12 @@ class TableDropper:
             del self._retry_s[drop]
             DROP_FAILED.clear(drop.name)
         now_s = asyncio.get_running_loop().time()
-        return self._unrecorded + [
-            drop for drop in recorded.values() if now_s >= self._retry_s.get(drop, now_s)
-        ]
+        return [drop for drop in recorded.values() if now_s >= self._retry_s.get(drop, now_s)]
 
     async def drop(
         self, drop: TableDropBegun, open_session: Callable[[], AbstractAsyncContextManager[Session]]
     ) -> None:
-        """Try one drop. A recorded one stays pending unless it succeeds or is denied."""
-        if drop in self._unrecorded:
-            try:
-                async with open_session() as session:
-                    await _send(drop, session)
-            except TableError as error:
-                logger.warning("cannot drop the table of the deleted topic %s: %s", drop.name, error)
-            self._unrecorded.remove(drop)
-            return
+        """Try one drop. It stays pending unless it succeeds or is denied."""
         try:
             async with open_session() as session:
                 if await self._is_in_use(drop.topic_id) or not await self._is_still_due(drop.topic_id):

@@ -98,12 +98,10 @@ class TopicTables:
         self._tasks = TaskSet()
 
     def start(self) -> None:
-        self._controller.on_topics_deleted.append(self._topics_deleted)
         self._tasks.spawn(self._run(), name="tables")
 
     async def close(self) -> None:
         """Cancel running writes and stop the worker process."""
-        self._controller.on_topics_deleted.remove(self._topics_deleted)
         await self._tasks.stop()
         await self._stop_worker()
 
@@ -116,11 +114,6 @@ class TopicTables:
         worker, self._worker = self._worker, None
         if worker is not None:
             await worker.close()
-
-    def _topics_deleted(self, topics: Sequence[TopicMetadata]) -> None:
-        for topic in topics:
-            if topic.topic_id in self._topics:
-                self._dropper.topic_deleted(topic)
 
     def offsets(self, topic_id: UUID) -> Mapping[int, int] | None:
         """Return the table's offset for each partition, or None if this broker does not write it or has not

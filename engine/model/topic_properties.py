@@ -39,14 +39,6 @@ WITHOUT_EFFECT = " Accepted, without effect: "
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class EarlierMinimum:
-    """The smallest value of a config that releases before a cluster version can parse."""
-
-    before_version: int
-    value: int
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
 class Rules:
     """The rules for a config in operations that do not name it."""
 
@@ -96,11 +88,8 @@ class TopicProperty:
     """The cluster property that supplies the default."""
     validate: Validator
     documentation: str
-    since: int
-    """The cluster version that introduced the name. Earlier releases cannot open a topic that has it."""
     rules: Rules
     """Has no default, so that they are decided for every new config."""
-    earlier_minimum: EarlierMinimum | None = None
     ignored_before: int | None = None
     """The cluster version from which brokers apply the config, if earlier releases accept it without effect."""
     effect: Effect = "honoured"
@@ -116,13 +105,6 @@ class TopicProperty:
         """Whether IncrementalAlterConfigs may append to it and subtract from it."""
         return self.type == "list"
 
-    def required_version(self, value: str) -> int:
-        """Return the cluster version from which every broker can parse and apply this valid, normalized value."""
-        if self.ignored_before is not None and value != str(self.default):
-            return self.ignored_before
-        earlier = self.earlier_minimum
-        return earlier.before_version if earlier is not None and int(value) < earlier.value else self.since
-
 
 def _property(
     name: str,
@@ -130,9 +112,7 @@ def _property(
     validate: Validator,
     documentation: str,
     *,
-    since: int,
     rules: Rules,
-    earlier_minimum: EarlierMinimum | None = None,
     ignored_before: int | None = None,
     default: ConfigValue | None = None,
     cluster_default: str | None = None,
@@ -146,9 +126,7 @@ def _property(
         cluster_default=cluster_default,
         validate=validate,
         documentation=documentation if inert is None else f"{documentation}{WITHOUT_EFFECT}{inert}.",
-        since=since,
         rules=rules,
-        earlier_minimum=earlier_minimum,
         ignored_before=ignored_before,
         effect=effect,
         inert=inert,
@@ -190,7 +168,6 @@ def _schema_validation(prefix: str) -> list[TopicProperty]:
                 "boolean",
                 boolean,
                 f"Whether to reject records whose {side} lacks the ID of a schema registered under its subject.",
-                since=14,
                 rules=_ORDINARY,
                 default=False,
             )
@@ -201,7 +178,6 @@ def _schema_validation(prefix: str) -> list[TopicProperty]:
                 "string",
                 _SUBJECT_STRATEGY,
                 f"The subject name strategy for validating record {side}s.",
-                since=14,
                 rules=_ORDINARY,
                 default="TopicNameStrategy",
             )
@@ -216,7 +192,6 @@ _TABLE: list[TopicProperty] = [
         one_of("producer", "none", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
         "The compression codec of the topic's record batches. The value producer retains the producer's"
         " codec.",
-        since=14,
         rules=_ORDINARY,
         default="producer",
         cluster_default="log_compression_type",
@@ -227,7 +202,6 @@ _TABLE: list[TopicProperty] = [
         list_of("delete", "compact"),
         "The retention policy for log segments: delete removes segments past the retention limits, and"
         " compact retains the latest record for each key. Both can be set.",
-        since=14,
         rules=Rules(on_copy="pin"),
         default=("delete",),
         cluster_default="log_cleanup_policy",
@@ -238,7 +212,6 @@ _TABLE: list[TopicProperty] = [
         integer(1, INT_MAX),
         "The size at which a log segment is rolled, clamped by log_segment_size_min and"
         " log_segment_size_max.",
-        since=14,
         rules=Rules(on_migration="own_default"),
         default=128 * MEBIBYTE,
         cluster_default="log_segment_size",
@@ -248,7 +221,6 @@ _TABLE: list[TopicProperty] = [
         "long",
         _ANY_LONG,
         "The time for which records are retained before they can be deleted. If -1, there is no time limit.",
-        since=14,
         rules=Rules(on_copy="pin", on_migration="lifetime"),
         default=7 * DAY_MS,
         cluster_default="log_retention_ms",
@@ -259,9 +231,7 @@ _TABLE: list[TopicProperty] = [
         integer(-LONG_MAX - 1, LONG_MAX),
         "The size of a partition above which its oldest segments can be deleted. If -1, there is no"
         " size limit.",
-        since=14,
         rules=Rules(on_copy="pin", on_migration="lifetime"),
-        earlier_minimum=EarlierMinimum(before_version=22, value=-1),
         default=-1,
         cluster_default="retention_bytes",
     ),
@@ -270,7 +240,6 @@ _TABLE: list[TopicProperty] = [
         "string",
         one_of("CreateTime", "LogAppendTime"),
         "Whether record timestamps are set by the producer (CreateTime) or the broker (LogAppendTime).",
-        since=14,
         rules=Rules(on_copy="pin"),
         default="CreateTime",
         cluster_default="log_message_timestamp_type",
@@ -280,7 +249,6 @@ _TABLE: list[TopicProperty] = [
         "int",
         integer(0, INT_MAX),
         "The maximum size of a record batch, after compression.",
-        since=14,
         rules=Rules(on_copy="pin"),
         default=BATCH_BYTES_DEFAULT,
         cluster_default="kafka_batch_max_bytes",
@@ -290,7 +258,6 @@ _TABLE: list[TopicProperty] = [
         "boolean",
         boolean,
         "Whether to acknowledge writes once they are in the page cache, before fsync.",
-        since=14,
         rules=_ORDINARY,
         default=False,
         cluster_default="write_caching_default",
@@ -300,7 +267,6 @@ _TABLE: list[TopicProperty] = [
         "long",
         integer(1, LONG_MAX),
         "The maximum number of unflushed bytes in a partition. Applies only with write.caching.",
-        since=14,
         rules=_ORDINARY,
         default=256 * 1024,
         cluster_default="raft_replica_max_pending_flush_bytes",
@@ -311,9 +277,7 @@ _TABLE: list[TopicProperty] = [
         _DURATION_MS,
         "The maximum time before a write is flushed. Applies only with write.caching; otherwise every"
         " write is flushed before it is acknowledged.",
-        since=14,
         rules=Rules(on_migration="own_default"),
-        earlier_minimum=EarlierMinimum(before_version=22, value=1),
         default=100,
         cluster_default="raft_replica_max_flush_delay_ms",
     ),
@@ -323,7 +287,6 @@ _TABLE: list[TopicProperty] = [
         boolean,
         "Whether uploaded records may leave the brokers' disks, to be read from tiered storage. Switching it"
         " off hides no records.",
-        since=14,
         rules=Rules(on_replace="tiering"),
         default=False,
     ),
@@ -332,7 +295,6 @@ _TABLE: list[TopicProperty] = [
         "boolean",
         boolean,
         "Whether to upload the topic's segments to tiered storage.",
-        since=14,
         rules=Rules(on_replace="tiering"),
         default=False,
     ),
@@ -342,7 +304,6 @@ _TABLE: list[TopicProperty] = [
         _ANY_LONG,
         "The size that each partition of a tiered topic retains on local disk. If -1, there is no size"
         " limit.",
-        since=14,
         rules=_ORDINARY,
         default=-1,
         cluster_default="retention_local_target_bytes_default",
@@ -352,7 +313,6 @@ _TABLE: list[TopicProperty] = [
         "long",
         _ANY_LONG,
         "The time for which a tiered topic retains records on local disk. If -1, there is no time limit.",
-        since=14,
         rules=_ORDINARY,
         default=DAY_MS,
         cluster_default="retention_local_target_ms_default",
@@ -362,7 +322,6 @@ _TABLE: list[TopicProperty] = [
         "boolean",
         boolean,
         "Whether deleting the topic also deletes its objects from the bucket.",
-        since=14,
         rules=Rules(on_replace="protection"),
         default=True,
     ),
@@ -372,7 +331,6 @@ _TABLE: list[TopicProperty] = [
         _ANY_LONG,
         "The age at which a log segment is rolled, clamped by log_segment_ms_min and"
         " log_segment_ms_max. If -1, segments are not rolled by age.",
-        since=14,
         rules=Rules(on_migration="own_default"),
         default=14 * DAY_MS,
         cluster_default="log_segment_ms",
@@ -387,7 +345,6 @@ _TABLE: list[TopicProperty] = [
         ),
         "How the topic is written to an Iceberg table: key_value stores the raw values, and the"
         " value_schema modes decode them into columns.",
-        since=14,
         rules=_ORDINARY,
         default="disabled",
     ),
@@ -397,7 +354,6 @@ _TABLE: list[TopicProperty] = [
         _ANY_LONG,
         "The time for which tombstones are retained after their segment is compacted. If -1, they are"
         " never removed.",
-        since=14,
         rules=Rules(on_migration="lifetime"),
         default=DAY_MS,
         cluster_default="tombstone_retention_ms",
@@ -409,7 +365,6 @@ _TABLE: list[TopicProperty] = [
         "string",
         matching(r"[ -~]{1,300}", "the ids of the source cluster and topic"),
         "Set at creation by rpk topic copy --keep-offsets. Until rpk topic cutover removes it, the topic accepts only that copy, and has no retention or compaction.",
-        since=23,
         rules=Rules(on_replace="keep", on_copy="never"),
     ),
     _property(
@@ -418,7 +373,6 @@ _TABLE: list[TopicProperty] = [
         one_of("id", "record"),
         "What schema ID validation checks: only the schema ID (id), or also that the record conforms to"
         " its schema (record).",
-        since=20,
         rules=_ORDINARY,
         default="id",
     ),
@@ -427,7 +381,6 @@ _TABLE: list[TopicProperty] = [
         "long",
         _ANY_LONG,
         "The amount of local data that a new replica of a tiered topic copies. If -1, it copies all of it.",
-        since=14,
         rules=_ORDINARY,
         default=-1,
         cluster_default="initial_retention_local_target_bytes_default",
@@ -440,7 +393,6 @@ _TABLE: list[TopicProperty] = [
         _ANY_LONG,
         "The maximum age of the local records that a new replica of a tiered topic copies. If -1, it"
         " copies all of them.",
-        since=14,
         rules=_ORDINARY,
         default=-1,
         cluster_default="initial_retention_local_target_ms_default",
@@ -452,7 +404,6 @@ _TABLE: list[TopicProperty] = [
         "string",
         _LEADERS_PREFERENCE,
         "The preferred racks for the topic's partition leaders.",
-        since=14,
         rules=_ORDINARY,
         default="none",
         cluster_default="default_leaders_preference",
@@ -463,7 +414,6 @@ _TABLE: list[TopicProperty] = [
         matching(r"|[^\s,][^,\n]*(,\s*[^\s,][^,\n]*)*", "empty or a list of racks"),
         "The only racks that can hold the topic's replicas. If empty, any broker can hold them."
         " It does not apply to object storage.",
-        since=22,
         rules=_ORDINARY,
         default="",
     ),
@@ -472,7 +422,6 @@ _TABLE: list[TopicProperty] = [
         "boolean",
         boolean,
         "Whether deleting the topic drops its Iceberg table.",
-        since=14,
         rules=Rules(on_replace="protection"),
         default=True,
         cluster_default="iceberg_delete",
@@ -483,7 +432,6 @@ _TABLE: list[TopicProperty] = [
         one_of("drop", "dlq_table"),
         "Whether records that cannot be written to the Iceberg table are dropped or written to the"
         " dead-letter table TOPIC~dlq.",
-        since=14,
         rules=_ORDINARY,
         default="dlq_table",
     ),
@@ -492,7 +440,6 @@ _TABLE: list[TopicProperty] = [
         "string",
         _PARTITION_SPEC,
         "The partition spec of the Iceberg table.",
-        since=14,
         rules=_ORDINARY,
         default="(hour(redpanda.timestamp))",
         cluster_default="iceberg_default_partition_spec",
@@ -502,9 +449,7 @@ _TABLE: list[TopicProperty] = [
         "long",
         integer(10, LONG_MAX),
         "The target time by which the Iceberg table lags behind the topic.",
-        since=14,
         rules=_ORDINARY,
-        earlier_minimum=EarlierMinimum(before_version=24, value=10_000),
         default=60_000,
         cluster_default="iceberg_catalog_commit_interval_ms",
     ),
@@ -513,7 +458,6 @@ _TABLE: list[TopicProperty] = [
         "boolean",
         boolean,
         "Whether to allow gaps in tiered storage while uploads are paused.",
-        since=14,
         rules=_ORDINARY,
         default=False,
         effect="ignored",
@@ -526,7 +470,6 @@ _TABLE: list[TopicProperty] = [
         "Where the topic's records are stored: on the brokers' disks (local), also in object storage"
         " (tiered), or only in object storage (cloud, which must be set at creation). These values"
         " override redpanda.remote.write and redpanda.remote.read; unset defers to them.",
-        since=14,
         rules=Rules(on_replace="tiering"),
         default="unset",
     ),
@@ -536,7 +479,6 @@ _TABLE: list[TopicProperty] = [
         text,
         "The Schema Registry context in which brokers look up the topic's schema IDs and subjects, for"
         " validation, Iceberg tables and transforms.",
-        since=14,
         rules=_ORDINARY,
         ignored_before=30,
         default=".",
@@ -546,7 +488,6 @@ _TABLE: list[TopicProperty] = [
         "long",
         _DURATION_MS,
         "The minimum time for which a record remains uncompacted.",
-        since=14,
         rules=Rules(on_migration="lifetime"),
         default=0,
     ),
@@ -555,7 +496,6 @@ _TABLE: list[TopicProperty] = [
         "long",
         integer(1, LONG_MAX),
         "The maximum time for which a record remains ineligible for compaction.",
-        since=14,
         rules=Rules(on_migration="follow"),
         default=LONG_MAX,
     ),
@@ -564,7 +504,6 @@ _TABLE: list[TopicProperty] = [
         "double",
         decimal(0.0, 1.0),
         "The fraction of a log that must be uncompacted before compaction starts.",
-        since=14,
         rules=_ORDINARY,
         default=0.5,
     ),
@@ -573,7 +512,6 @@ _TABLE: list[TopicProperty] = [
         "long",
         _DURATION_MS,
         "The maximum time by which a record's timestamp can precede the broker's clock.",
-        since=14,
         rules=Rules(on_migration="follow"),
         default=LONG_MAX,
         cluster_default="log_message_timestamp_before_max_ms",
@@ -583,7 +521,6 @@ _TABLE: list[TopicProperty] = [
         "long",
         _DURATION_MS,
         "The maximum time by which a record's timestamp can be ahead of the broker's clock.",
-        since=14,
         rules=Rules(on_migration="follow"),
         default=3_600_000,
         cluster_default="log_message_timestamp_after_max_ms",
@@ -594,7 +531,6 @@ _TABLE: list[TopicProperty] = [
         _DURATION_MS,
         "The maximum difference between a record's timestamp and the broker's clock, in either direction."
         " message.timestamp.before.max.ms and message.timestamp.after.max.ms apply too.",
-        since=14,
         rules=_ORDINARY,
         ignored_before=30,
         default=LONG_MAX,
@@ -605,7 +541,6 @@ _TABLE: list[TopicProperty] = [
         integer(1, INT_MAX),
         "The minimum number of replicas that must have a write with acks=all before it is acknowledged."
         " A majority is always required. Such writes are rejected while fewer replicas are in sync.",
-        since=14,
         rules=_ORDINARY,
         default=1,
         cluster_default="default_min_insync_replicas",
@@ -615,7 +550,6 @@ _TABLE: list[TopicProperty] = [
         "short",
         integer(1, 32_767),
         "The number of replicas of each partition.",
-        since=14,
         rules=Rules(on_replace="keep", on_copy="never"),
     ),
     _property(
@@ -623,7 +557,6 @@ _TABLE: list[TopicProperty] = [
         "boolean",
         boolean,
         "Whether to restore the topic from tiered storage when it is created.",
-        since=14,
         rules=Rules(on_replace="keep", on_copy="never"),
         effect="create_only",
     ),
@@ -635,7 +568,6 @@ _TABLE: list[TopicProperty] = [
             "a bucket name without ?parameters: it is read with this cluster's region and endpoint",
         ),
         "Creates the topic as a read replica of the topic with the same name in this bucket.",
-        since=14,
         rules=Rules(on_replace="keep", on_copy="never"),
         effect="create_only",
     ),
@@ -644,15 +576,14 @@ _TABLE: list[TopicProperty] = [
         "string",
         one_of("offset"),
         "How compaction chooses among records with the same key.",
-        since=14,
         rules=Rules(on_replace="keep"),
         effect="create_only",
         inert="compaction always retains the record with the highest offset",
     ),
 ]
 
-_KafkaRow: TypeAlias = tuple[str, int, Rules, PropertyType, Validator, ConfigValue | None, str]
-"""Name, `since`, rules, type, validator, default, and the documentation or the reason why it has no effect."""
+_KafkaRow: TypeAlias = tuple[str, Rules, PropertyType, Validator, ConfigValue | None, str]
+"""Name, rules, type, validator, default, and the documentation or the reason why it has no effect."""
 
 _FIXED_LEVEL_REASON = "the broker recompresses at a fixed level"
 _NO_UPLOAD_LAG_REASON = "segments are uploaded without delay"
@@ -660,7 +591,6 @@ _NO_UPLOAD_LAG_REASON = "segments are uploaded without delay"
 _KAFKA_INERT: tuple[_KafkaRow, ...] = (
     (
         "unclean.leader.election.enable",
-        14,
         _ORDINARY,
         "boolean",
         boolean,
@@ -669,7 +599,6 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
     ),
     (
         "message.downconversion.enable",
-        14,
         _ORDINARY,
         "boolean",
         boolean,
@@ -678,18 +607,16 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
     ),
     (
         "segment.index.bytes",
-        14,
         _ORDINARY,
         "int",
         integer(4, INT_MAX),
         10 * MEBIBYTE,
         "indexes grow with their segments",
     ),
-    ("segment.jitter.ms", 14, _ORDINARY, "long", _DURATION_MS, 0, "segments are rolled without jitter"),
-    ("message.format.version", 14, _ORDINARY, "string", text, "3.0-IV1", "only message format v2 is stored"),
+    ("segment.jitter.ms", _ORDINARY, "long", _DURATION_MS, 0, "segments are rolled without jitter"),
+    ("message.format.version", _ORDINARY, "string", text, "3.0-IV1", "only message format v2 is stored"),
     (
         "leader.replication.throttled.replicas",
-        14,
         Rules(on_copy="never"),
         "list",
         _THROTTLED_REPLICAS,
@@ -698,49 +625,44 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
     ),
     (
         "follower.replication.throttled.replicas",
-        14,
         Rules(on_copy="never"),
         "list",
         _THROTTLED_REPLICAS,
         "",
         "the sending broker's leader.replication.throttled.rate throttles all partitions",
     ),
-    ("index.interval.bytes", 14, _ORDINARY, "int", integer(0, INT_MAX), 4096, "the index interval is fixed"),
+    ("index.interval.bytes", _ORDINARY, "int", integer(0, INT_MAX), 4096, "the index interval is fixed"),
     (
         "file.delete.delay.ms",
-        14,
         _ORDINARY,
         "long",
         _DURATION_MS,
         60_000,
         "files are deleted as soon as they have no readers",
     ),
-    ("preallocate", 14, _ORDINARY, "boolean", boolean, False, "the write-ahead log is preallocated"),
+    ("preallocate", _ORDINARY, "boolean", boolean, False, "the write-ahead log is preallocated"),
     (
         "compression.gzip.level",
-        22,
         _ORDINARY,
         "int",
         matching(r"-1|[1-9]", "-1 or an integer from 1 to 9"),
         "-1",
         _FIXED_LEVEL_REASON,
     ),
-    ("compression.lz4.level", 22, _ORDINARY, "int", integer(1, 17), 9, _FIXED_LEVEL_REASON),
-    ("compression.zstd.level", 22, _ORDINARY, "int", integer(-131_072, 22), 3, _FIXED_LEVEL_REASON),
+    ("compression.lz4.level", _ORDINARY, "int", integer(1, 17), 9, _FIXED_LEVEL_REASON),
+    ("compression.zstd.level", _ORDINARY, "int", integer(-131_072, 22), 3, _FIXED_LEVEL_REASON),
     (
         "internal.segment.bytes",
-        22,
         _ORDINARY,
         "int",
         integer(-INT_MAX - 1, INT_MAX),
         None,
         "segment.bytes sets the segment size",
     ),
-    ("remote.copy.lag.ms", 22, _ORDINARY, "long", _ANY_LONG, 0, _NO_UPLOAD_LAG_REASON),
-    ("remote.copy.lag.bytes", 22, _ORDINARY, "long", _ANY_LONG, -1, _NO_UPLOAD_LAG_REASON),
+    ("remote.copy.lag.ms", _ORDINARY, "long", _ANY_LONG, 0, _NO_UPLOAD_LAG_REASON),
+    ("remote.copy.lag.bytes", _ORDINARY, "long", _ANY_LONG, -1, _NO_UPLOAD_LAG_REASON),
     (
         "remote.log.delete.on.disable",
-        22,
         _ORDINARY,
         "boolean",
         boolean,
@@ -752,7 +674,6 @@ _KAFKA_INERT: tuple[_KafkaRow, ...] = (
 _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     (
         "remote.storage.enable",
-        14,
         Rules(on_replace="tiering"),
         "boolean",
         boolean,
@@ -762,7 +683,6 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     ),
     (
         "remote.log.copy.disable",
-        22,
         _ORDINARY,
         "boolean",
         boolean,
@@ -772,7 +692,6 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     ),
     (
         "local.retention.ms",
-        14,
         _ORDINARY,
         "long",
         integer(-2, LONG_MAX),
@@ -782,7 +701,6 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     ),
     (
         "local.retention.bytes",
-        14,
         _ORDINARY,
         "long",
         integer(-2, LONG_MAX),
@@ -792,7 +710,6 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     ),
     (
         "flush.messages",
-        14,
         _ORDINARY,
         "long",
         integer(1, LONG_MAX),
@@ -802,7 +719,6 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     ),
     (
         "max.decompressed.message.bytes",
-        22,
         _ORDINARY,
         "int",
         integer(1, RECORD_BYTES_MAX),
@@ -812,7 +728,6 @@ _KAFKA_IMPLEMENTED: tuple[_KafkaRow, ...] = (
     ),
     (
         "errors.deadletterqueue.group.enable",
-        22,
         Rules(on_migration="own_default"),
         "boolean",
         boolean,
@@ -828,17 +743,16 @@ _KAFKA = [
             kind,
             validate,
             "An Apache Kafka topic config.",
-            since=since,
             rules=rules,
             default=default,
             effect="ignored",
             inert=why,
         )
-        for name, since, rules, kind, validate, default, why in _KAFKA_INERT
+        for name, rules, kind, validate, default, why in _KAFKA_INERT
     ),
     *(
-        _property(name, kind, validate, documentation, since=since, rules=rules, default=default)
-        for name, since, rules, kind, validate, default, documentation in _KAFKA_IMPLEMENTED
+        _property(name, kind, validate, documentation, rules=rules, default=default)
+        for name, rules, kind, validate, default, documentation in _KAFKA_IMPLEMENTED
     ),
 ]
 

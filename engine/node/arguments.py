@@ -129,7 +129,7 @@ def cpu_list(flag: str, raw: str | None) -> frozenset[int]:
 
 
 def _versions(flag: str, raw: str | None) -> VersionRange:
-    """Parse a version range such as ``14`` or ``14-15``, which must be within `SUPPORTED`."""
+    """Parse a version range such as ``29`` or ``29-30``, which must be within `SUPPORTED`."""
     first, dash, last = (raw or "").partition("-")
     earliest = _number(flag, first, SUPPORTED.earliest, SUPPORTED.latest)
     latest = _number(flag, last, earliest, SUPPORTED.latest) if dash else earliest

@@ -44,7 +44,6 @@ from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.records import Record
 from engine.controller.tables.snapshot import SnapshotPart
 from engine.controller.tables.state_copy import StateCopy, read_copy
-from engine.controller.tables.versions import TRIM_MARKS
 from engine.model.ids import NO_NODE, NodeId, TopicId
 from engine.node.case_folding import ignores_case
 from engine.node.controller_group import ControllerGroup
@@ -142,7 +141,6 @@ class Cluster:
             is_known=self._is_known,
             is_disabled=self._is_disabled,
             name_of=self._topic_name,
-            has_trim_marks=lambda: self.controller.state.features.has(TRIM_MARKS),
         )
         self.partitions = PartitionManager(storage, self.clock, topics, self.groups)
         self._follower_room = FollowerRoom(self.clock, self.groups.groups, self._room_of)

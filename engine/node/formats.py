@@ -10,7 +10,7 @@ from engine.base.startup import StartFailed
 from engine.controller.members import cluster_secret, identity, membership
 from engine.controller.members.membership import read_active_version
 from engine.controller.tables import state_copy
-from engine.controller.tables.versions import VersionRange, join_error
+from engine.controller.tables.versions import VersionRange, join_error, resumed_version
 from engine.node import config_cache, crash_loop, host_clock
 from engine.storage.checked_file import FileFormat
 from engine.storage.checkpoint import FORMATS as CHECKPOINTS
@@ -50,6 +50,6 @@ def refuse_newer(disk: Disk, directory: Path, versions: VersionRange) -> None:
         ) from error
     except StorageError, OSError:
         return  # the component that loads the file reports the error
-    fault = None if active is None else join_error(active, versions)
+    fault = None if active is None else join_error(resumed_version(active, versions), versions)
     if fault is not None:
         raise StartFailed(fault)

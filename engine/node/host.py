@@ -28,7 +28,7 @@ from engine.base.tasks import end_tasks
 from engine.config.errors import ConfigError
 from engine.config.node_config import NodeConfig
 from engine.controller.errors import RegistrationRefused
-from engine.controller.members.identity import host_uuid
+from engine.controller.members.identity import ensure_uuid
 from engine.controller.tables.brokers import ShardPlace
 from engine.node import file_owners
 from engine.node.arguments import Arguments
@@ -142,7 +142,7 @@ def _run_configured(config: NodeConfig, arguments: Arguments, started: float) ->
             logger.warning("%d unclean stops within the last hour", unclean_starts)
         position = None
         if arguments.shard is not None:
-            position = ShardPlace(index=arguments.shard, host_id=host_uuid(disk, root))
+            position = ShardPlace(index=arguments.shard, host_id=ensure_uuid(disk, root))
         make_shard = partial(
             Shard,
             config,

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from engine.client.client import Client
 from engine.controller.runtime import Controller
-from engine.controller.tables.versions import REGISTRY_CONFIGS
 from engine.http.audited import RequestAudit
 from engine.http.server import HttpServer
 from engine.http.traffic import counted
@@ -92,7 +91,6 @@ class ShardRegistry:
             self._checker,
             modes_change=config.schema_registry is None or config.schema_registry.mode_mutability,
             always_normalize=lambda: cluster_config.boolean(NORMALIZE),
-            has_options=lambda: self._controller.state.features.has(REGISTRY_CONFIGS),
         )
 
     async def close(self) -> None:

@@ -40,8 +40,8 @@ def _texts(config: ClusterConfig, name: str) -> list[str]:
     return value if isinstance(value, list) else []
 
 
-def group_config(config: ClusterConfig, *, may_migrate: bool = True) -> GroupConfig:
-    """Return the group coordinator's settings. `may_migrate`: all brokers support mixed-protocol groups."""
+def group_config(config: ClusterConfig) -> GroupConfig:
+    """Return the group coordinator's settings."""
     retention_sec = _limit(config, "group_offset_retention_sec")
     session_ms = config.integer("group_consumer_session_timeout_ms")
     return GroupConfig(
@@ -55,9 +55,7 @@ def group_config(config: ClusterConfig, *, may_migrate: bool = True) -> GroupCon
         ),
         consumer_members_max=config.integer("group_consumer_max_size"),
         consumer_assignor=str(config.get("group_consumer_assignor")),
-        consumer_migration=MigrationPolicy(str(config.get("group_consumer_migration_policy")))
-        if may_migrate
-        else MigrationPolicy.DISABLED,
+        consumer_migration=MigrationPolicy(str(config.get("group_consumer_migration_policy"))),
         consumer_regex_refresh_ms=config.integer("group_consumer_regex_refresh_interval_ms"),
         offset_retention_ms=None if retention_sec is None else retention_sec * 1000,
         offset_expiry_interval_ms=config.integer("group_offset_retention_check_ms"),

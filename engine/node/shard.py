@@ -32,12 +32,7 @@ from engine.controller.decisions.lockout import (
 from engine.controller.local_partitions import LocalPartitions
 from engine.controller.members.identity import host_uuid
 from engine.controller.tables.brokers import ShardPlace
-from engine.controller.tables.features import ClusterVersionSet
-from engine.controller.tables.records import Record
-from engine.controller.tables.snapshot import SnapshotPart
 from engine.controller.tables.topics import TopicMetadata
-from engine.controller.tables.versions import GROUP_MIGRATION
-from engine.coordinator.groups.config import GroupConfig
 from engine.coordinator.groups.coordinator import GroupCoordinator
 from engine.coordinator.internal_topic import ReplicatedTopic
 from engine.coordinator.known_topics import ControllerTopics, create_topics
@@ -72,6 +67,7 @@ from engine.node.mode_defaults import (
     record_defaults,
     reset_defaults,
 )
+from engine.node.old_peers import refuse_old_peers
 from engine.node.proxy import serve_proxy
 from engine.node.recovery_mode import RecoveryModePartitions
 from engine.node.registration import BrokerIdentity
@@ -148,6 +144,7 @@ class Shard:
         cluster_config.replace(bootstrap_values if cached is None else cached, 0)
         tls = BrokerTls(self._config, self._disk, lambda: str(cluster_config.get("tls_min_version")))
         stops.push("TLS", tls.close)
+        await refuse_old_peers(self._config, self._disk, tls)
         listeners = kafka_listeners(self._config, tls)
         admin, registry, proxy = self._bind_http(cluster_config, tls)
         local = await self._open_data_directory(cluster_config, tls)
@@ -430,17 +427,9 @@ class Shard:
             await controller.catch_up()
             return controller.topics.keys()
 
-        def configured() -> GroupConfig:
-            may_migrate = controller.state.features.has(GROUP_MIGRATION)
-            return group_config(local.cluster_config, may_migrate=may_migrate)
-
-        def records_applied(records: Sequence[Record]) -> None:
-            if any(isinstance(record, ClusterVersionSet | SnapshotPart) for record in records):
-                coordinator.configure(configured())
-
         coordinator = GroupCoordinator(
             topic=ReplicatedTopic(CONSUMER_OFFSETS, controller, cluster.partitions, local.clock),
-            config=configured(),
+            config=group_config(local.cluster_config),
             clock=local.clock,
             known_topics=known_topics,
             topics=ControllerTopics(controller),
@@ -450,8 +439,9 @@ class Shard:
         )
         coordinator.runtime.on_failure = self._fail
         controller.on_topics_deleted.append(topics_deleted)
-        controller.on_cluster_config.append(lambda _overrides, _version: coordinator.configure(configured()))
-        controller.on_records.append(records_applied)
+        controller.on_cluster_config.append(
+            lambda _overrides, _version: coordinator.configure(group_config(local.cluster_config))
+        )
         coordinator.start()
         self._stops.push("coordinator", coordinator.close)
         return coordinator

@@ -4,8 +4,6 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from engine.client.directory import ControllerDirectory
-from engine.controller.runtime import Controller
-from engine.controller.tables.versions import FEATURES, TRANSACTIONS
 from engine.coordinator.groups.coordinator import GroupCoordinator
 from engine.coordinator.internal_topic import ReplicatedTopic
 from engine.coordinator.markers import MarkerWriter
@@ -44,7 +42,7 @@ def start_transactions(
         clock=local.clock,
         next_producer_id=controller.next_producer_id,
         write_markers=MarkerSender(network, directory, markers, controller.catch_up).write,
-        refusal=lambda: _refusal(local, controller),
+        refusal=lambda: _refusal(local),
         confirm_metadata=controller.freshness.confirm,
     )
     coordinator.runtime.on_failure = on_failure
@@ -57,11 +55,9 @@ def start_transactions(
     return Transactions(coordinator=coordinator, verification=verification, markers=markers)
 
 
-def _refusal(local: LocalParts, controller: Controller) -> str | None:
+def _refusal(local: LocalParts) -> str | None:
     if not local.cluster_config.boolean("enable_transactions"):
         return "transactions are disabled: enable_transactions is false"
     if not local.cluster_config.boolean("enable_idempotence"):
         return "transactions need idempotent producers, and enable_idempotence is false"
-    if not controller.state.features.has(TRANSACTIONS):
-        return f"transactions need cluster version {FEATURES[TRANSACTIONS]}, which begins once every broker is upgraded"
     return None

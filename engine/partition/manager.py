@@ -70,8 +70,6 @@ class ClusterTopics(NamedTuple):
     is_known: Callable[[str, int], bool]
     is_disabled: Callable[[str, int], bool]
     name_of: Callable[[UUID], str | None]
-    has_trim_marks: Callable[[], bool]
-    """Whether all brokers can read trim marks."""
 
 
 class PartitionManager:
@@ -668,7 +666,7 @@ class PartitionManager:
     async def delete_records(self, partition: Partition, before_offset: int) -> int:
         """Delete the records below an offset, on all replicas and in object storage. Raises `PartitionError`."""
         offset = partition.check_trim(before_offset)
-        if partition.group is not None and self.cluster.has_trim_marks():
+        if partition.group is not None:
             try:
                 await replicate_trim(partition.group, offset, self.pause.paused())
             except RaftRefusal as refusal:

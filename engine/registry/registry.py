@@ -76,16 +76,12 @@ class Registry:
         *,
         modes_change: bool = True,
         always_normalize: Callable[[], bool] = lambda: False,
-        has_options: Callable[[], bool] = lambda: True,
     ) -> None:
-        """`modes_change` is the setting `mode_mutability`. `has_options` returns whether all brokers support
-        `Options`.
-        """
+        """`modes_change` is the setting `mode_mutability`."""
         self._store = store
         self._checker = checker
         self._mode_mutability = modes_change
         self._always_normalize = always_normalize
-        self._has_options = has_options
         self.table = store.table
 
     @property
@@ -428,11 +424,6 @@ class Registry:
 
     async def update_config(self, subject: str | None, level: Level | None, options: Options) -> None:
         """Set the level unless it is None, and the given options; None removes an option. Raises `RegistryError`."""
-        if any(options.values()) and not self._has_options():
-            raise RegistryError(
-                errors.NOT_PERMITTED,
-                f"{', '.join(options)} cannot be set during an upgrade: upgrade all brokers first",
-            )
 
         async def decide(table: Table) -> Decision[None]:
             _check_writable(table, subject)

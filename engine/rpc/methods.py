@@ -162,7 +162,6 @@ class Method:
     """Get (group, size in bytes) for each replica on the broker."""
     GET_SECRET = Call(109, json(SecretRequest), json(SecretMessage), for_guests=True)
     SET_SECRET = Call(110, json(SecretMessage), NOTHING, direct=True)
-    # Earlier releases used 111.
     FORWARD_COMMAND = Call(111, _COMMAND, _COMMAND_RESPONSE, direct=True)
     """Forward a command to the controller leader. Served only for cluster version 29, which sends it while it has
     not replayed its log: to register a new address, without which the leader cannot reach it.

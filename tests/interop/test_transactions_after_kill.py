@@ -9,12 +9,10 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from engine.controller.tables.versions import FEATURES, TRANSACTION_EPOCHS
 from engine.coordinator.placement import partition_for
 from engine.model.topic_name import TRANSACTION_STATE
 from tests.interop.scenario import go_files
-from tests.interop.transaction_helpers import PARTITIONS, TIMEOUT_SECONDS, epoch, read, read_until, send
-from tests.support.brokers.broker import BrokerProcess
+from tests.interop.transaction_helpers import PARTITIONS, TIMEOUT_SECONDS, read, read_until, send
 from tests.support.brokers.cluster import ClusterProcesses
 
 pytestmark = [
@@ -184,31 +182,3 @@ def test_protocol_v2_transactions_survive_coordinator_kills(cluster, topic, step
         (committed,) = reader.committed([TopicPartition(topic, 0)], timeout=TIMEOUT_SECONDS)
         reader.close()
         assert committed.offset == 2
-
-
-def test_running_producer_switches_protocol_after_a_cluster_upgrade(tmp_path, java_client, topic):
-    """The producer switches from transaction protocol version 1 to 2 between transactions."""
-    broker = BrokerProcess(tmp_path / "broker")
-    broker.arguments = (f"--cluster-versions=14-{FEATURES[TRANSACTION_EPOCHS] - 1}",)
-    try:
-        broker.start(timeout_seconds=TIMEOUT_SECONDS)
-        admin = AdminClient({"bootstrap.servers": broker.bootstrap, "log_level": 0})
-        admin.create_topics([NewTopic(topic, PARTITIONS, 1)])[topic].result(30)
-        steps = Steps(*java_client, "Steps", broker.bootstrap, topic, "group")
-        for step in ("init", "begin", "send a b c", "commit", "begin", "send dropped", "abort"):
-            steps(step)
-        assert epoch(broker.bootstrap, topic) == 0
-        broker.stop()
-        broker.arguments = ()
-        broker.start(timeout_seconds=TIMEOUT_SECONDS)
-        last, number = 0, 0
-        deadline = time.monotonic() + TIMEOUT_SECONDS
-        while last < 2:  # the client learns of the upgrade with a delay
-            assert time.monotonic() < deadline
-            for step in ("begin", f"send d{number:03}", "commit"):
-                steps(step)
-            last, number = epoch(broker.bootstrap, topic), number + 1
-        steps.close()
-        read_until(broker.bootstrap, topic, ["a", "b", "c", *(f"d{at:03}" for at in range(number))])
-    finally:
-        broker.kill()

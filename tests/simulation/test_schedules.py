@@ -4,7 +4,6 @@ import asyncio
 
 import pytest
 
-from engine.controller.tables.versions import BASELINE, VersionRange
 from tests.simulation.cluster.script import run_script, schedule
 
 pytestmark = pytest.mark.integration
@@ -85,8 +84,7 @@ async def test_unsafe_recovery_keeps_the_records_of_the_surviving_replica(cluste
     assert len(await cluster.consume()) == 10
 
 
-@pytest.mark.parametrize(("version", "marks"), [(22, 0), (23, 1)])
-def test_a_trim_writes_a_mark_only_from_cluster_version_23(monkeypatch, version, marks):
+def test_a_trim_writes_a_mark():
     async def body(cluster):
         await cluster.create_topic((0, 1, 2))
         await cluster.produce(5)
@@ -95,10 +93,8 @@ def test_a_trim_writes_a_mark_only_from_cluster_version_23(monkeypatch, version,
         before = log.end.marks
         await cluster.trim(3)
         await cluster.until(lambda: cluster.replica(2).log_start_offset == 3)
-        assert log.end.marks == before + marks
+        assert log.end.marks == before + 1
 
-    supported = VersionRange(earliest=BASELINE, latest=version)
-    monkeypatch.setattr("tests.simulation.cluster.shard.SUPPORTED", supported)
     run_script(body)
 
 

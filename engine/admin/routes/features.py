@@ -3,7 +3,6 @@
 from engine.admin.errors import ApiError
 from engine.admin.routing import Routes
 from engine.admin.services.state import ClusterView
-from engine.controller.tables.versions import FEATURES, ROLES, TRANSFORMS
 
 ENTERPRISE_FEATURES = (
     "audit_logging",
@@ -18,7 +17,10 @@ ENTERPRISE_FEATURES = (
     "schema_id_validation",
     "datalake_iceberg",
 )
-REDPANDA_FEATURES = {
+FEATURES = {
+    "list_edits": True,
+    "data_transforms": True,
+    "role_based_access_control": True,
     "idempotency": True,
     "consumer_offsets": True,
     "membership": True,
@@ -27,9 +29,7 @@ REDPANDA_FEATURES = {
     "node_local_core_assignment": False,
     "remote_labels": False,
 }
-"""Redpanda's feature names that tools check, and whether each is reported as active."""
-REDPANDA_ALIASES = {"data_transforms": TRANSFORMS, "role_based_access_control": ROLES}
-"""Redpanda's names for features that depend on the cluster version."""
+"""The feature names that rpk and Redpanda's tools check, and whether each is reported as active."""
 
 routes = Routes()
 
@@ -38,8 +38,6 @@ routes = Routes()
 async def list_features(state: ClusterView) -> object:
     """Report the cluster version and the state of each feature."""
     active, original = state.cluster_versions()
-    features = {name: since <= active for name, since in FEATURES.items()}
-    features |= {alias: features[name] for alias, name in REDPANDA_ALIASES.items()}
     return {
         "cluster_version": active,
         "original_cluster_version": original,
@@ -47,7 +45,7 @@ async def list_features(state: ClusterView) -> object:
         "node_latest_version": state.versions.latest,
         "features": [
             {"name": name, "state": "active" if is_active else "unavailable", "was_active": is_active}
-            for name, is_active in (*features.items(), *REDPANDA_FEATURES.items())
+            for name, is_active in FEATURES.items()
         ],
     }
 
@@ -68,7 +66,6 @@ async def get_license() -> object:
 @routes.add("PUT", "/v1/features/license")
 async def set_license() -> None:
     """Reject a license, because no feature needs one."""
-    # rpk cluster license set, including released versions, matches the text before the colon.
     raise ApiError(
         400, "Nothing here needs a license: every feature is available without one", "NO_LICENSE_NEEDED"
     )

@@ -30,7 +30,7 @@ from engine.controller.members.gossip import Gossip
 from engine.controller.runtime import Controller
 from engine.controller.tables.brokers import BrokerRegistered
 from engine.controller.tables.records import Record
-from engine.controller.tables.versions import LEADER_FITNESS, next_version
+from engine.controller.tables.versions import next_version
 from engine.model.ids import NodeId
 from engine.partition.partition import Partition
 from engine.raft.fitness import Fitness
@@ -333,21 +333,13 @@ class LeaderTasks:
         if len(self._muted) < MUTED_MAX:
             self._muted[log_id] = asyncio.get_running_loop().time() + MUTED_S
 
-    def _full_before_fitness(self, alive: frozenset[int]) -> set[int]:
-        """Return the brokers with full disks during an upgrade, while they do not yet hand over by themselves."""
-        if self._controller.state.features.has(LEADER_FITNESS):
-            return set()
-        return {node for node in alive if (report := self._gossip.report_of(node)) and report.under_pressure}
-
     async def _balance_leaders(self, alive: frozenset[int]) -> None:
-        full = self._full_before_fitness(alive)
-        is_enabled = self._properties().get("enable_leader_balancer") is not False
-        if not is_enabled and not full:
+        if self._properties().get("enable_leader_balancer") is False:
             return
         now = asyncio.get_running_loop().time()
         self._muted = {log_id: until for log_id, until in self._muted.items() if until > now}
         avoid = {*self._fitness.unfit, *self._fitness.recovering}
-        inputs = (self._controller.epoch, alive, full, avoid, is_enabled, set(self._muted))
+        inputs = (self._controller.epoch, alive, avoid, set(self._muted))
         if inputs == self._balanced_inputs:
             return
         leaders = {}
@@ -363,8 +355,6 @@ class LeaderTasks:
             alive,
             in_sync,
             at_most=max(LEADER_TRANSFERS_MAX, int(len(leaders) * LEADER_TRANSFERS_SHARE)),
-            full=full,
-            only_full=not is_enabled,
             avoid=avoid,
         )
         self._balanced_inputs = None if plan else inputs

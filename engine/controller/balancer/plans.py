@@ -311,8 +311,6 @@ def plan_leaders(
     in_sync: Mapping[int, Collection[int]],
     *,
     at_most: int,
-    full: Collection[int] = (),
-    only_full: bool = False,
     avoid: Collection[int] = (),
 ) -> list[LeaderMove]:
     """Plan transfers of leadership to each partition's preferred replica, if that is in sync.
@@ -320,14 +318,11 @@ def plan_leaders(
     The preferred replica is the first one, or the first in a rack of the topic's
     `redpanda.leaders.preference`. The allocator and `plan_preferred_leaders` spread the preferred replicas.
     `leaders` and `in_sync` are keyed by log id. Brokers in `avoid` receive no leadership.
-
-    Brokers with a `full` disk reject produce requests, so they give up every user partition that another
-    replica can lead. With `only_full`, only those transfers are planned.
     """
     excluded = {
         broker.node_id for broker in state.brokers.by_id.values() if broker.maintenance or broker.draining
     }
-    excluded.update(map(NodeId, (*full, *avoid)))
+    excluded.update(map(NodeId, avoid))
     plan: list[LeaderMove] = []
     racks: dict[int, str | None] = {broker.node_id: broker.rack for broker in state.brokers.by_id.values()}
     for topic in state.topics.by_name.values():
@@ -336,7 +331,7 @@ def plan_leaders(
             if len(plan) >= at_most:
                 return plan
             leader = leaders.get(partition.log_id, -1)
-            is_preferred = leader == partition.replicas[0] and not preferred_racks and leader not in full
+            is_preferred = leader == partition.replicas[0] and not preferred_racks
             if is_preferred or leader < 0 or partition.previous:
                 continue
             eligible = [
@@ -347,10 +342,6 @@ def plan_leaders(
             preferred = next(
                 (node for node in eligible if racks.get(node) in preferred_racks), partition.replicas[0]
             )
-            if leader in full and not topic.internal:
-                preferred = eligible[0] if eligible else leader
-            elif only_full:
-                continue
             if leader != preferred and preferred in eligible:
                 plan.append(
                     LeaderMove(

@@ -18,7 +18,6 @@ from engine.controller.tables.topics import (
     TopicMetadata,
 )
 from engine.controller.tables.transforms import TransformSet
-from engine.controller.tables.versions import TRANSFORM_STARTS
 from engine.wire.error_codes import ErrorCode
 
 
@@ -50,8 +49,6 @@ def decide_create_partitions(
 
 def _limit_transform_starts(state: ClusterState, topic: TopicMetadata) -> list[TransformSet]:
     """Return the records that limit the start position of the topic's transforms to its current partitions."""
-    if not state.features.has(TRANSFORM_STARTS):
-        return []
     return [
         TransformSet(transform=replace(each, first_added_partition=len(topic.partitions)))
         for each in state.transforms.by_name.values()

@@ -31,33 +31,16 @@ from engine.controller.decisions.restore import decide_begin_restore, decide_end
 from engine.controller.decisions.roles import decide_change_role, decide_create_role, decide_delete_role
 from engine.controller.decisions.transforms import decide_change, decide_delete_transform, decide_deploy
 from engine.controller.decisions.users import decide_users
-from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.producers import PRODUCER_ID_MAX, ProducerIdsAllocated
 from engine.controller.tables.records import Record
-from engine.controller.tables.state import CODEC, ClusterState
+from engine.controller.tables.state import ClusterState
 
 _Decide = Callable[[ClusterState, Any, Limits], Decision]
 
 
 def decide(state: ClusterState, command: Command, limits: Limits) -> Decision:
     """Decide one command against the state. Nothing changes until the records are replayed."""
-    return check_cluster_version(state, DECISIONS[type(command)](state, command, limits))
-
-
-def check_cluster_version(state: ClusterState, decision: Decision) -> Decision:
-    """Return the decision, or a rejection if its records need a newer cluster version than the active one."""
-    active = state.features.version
-    for record in decision.records:
-        if isinstance(record, ClusterVersionSet):
-            active = record.version
-        needed = CODEC.needs(record)
-        if needed > active:
-            return Decision(
-                records=[],
-                refusal=f"this needs cluster version {needed}, and the cluster is at {active}: "
-                "upgrade all brokers first",
-            )
-    return decision
+    return DECISIONS[type(command)](state, command, limits)
 
 
 def _allocate_producer_ids(state: ClusterState, command: AllocateProducerIds) -> Decision:

@@ -11,7 +11,6 @@ from engine.controller.tables.outside_work import PurgeBegun, TableDropBegun
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.topics import READ_REPLICA, TopicDeleted, TopicMetadata
-from engine.controller.tables.versions import OBJECT_STORAGE, TABLE_DROPS
 from engine.model.ids import TopicId
 from engine.model.topic_config import effective_value
 from engine.wire.error_codes import ErrorCode
@@ -52,7 +51,7 @@ def decide_delete_topics(
                         origin=topic.origin,
                     )
                 )
-            if state.features.has(TABLE_DROPS) and drops_table(state, topic):
+            if drops_table(state, topic):
                 records.append(TableDropBegun(topic_id=topic.topic_id, name=topic.name, origin=topic.origin))
     return outcomes, records
 
@@ -82,11 +81,7 @@ def _needs_purge(state: ClusterState, topic: TopicMetadata) -> bool:
         return READ_REPLICA not in topic.configs
     uploaded = any(partition.archive is not None for partition in topic.partitions)
     uploads = object_storage_config(topic.configs, UPLOADING) is not None
-    return (
-        (uploaded or uploads)
-        and topic.configs.get("redpanda.remote.delete", "true").lower() == "true"
-        and state.features.has(OBJECT_STORAGE)
-    )
+    return (uploaded or uploads) and topic.configs.get("redpanda.remote.delete", "true").lower() == "true"
 
 
 def _find(state: ClusterState, target: str | UUID) -> TopicMetadata | None:

@@ -16,7 +16,7 @@ from engine.controller.tables.brokers import (
 from engine.controller.tables.features import ClusterFounded, ClusterVersionSet
 from engine.controller.tables.records import Record
 from engine.controller.tables.state import ClusterState
-from engine.controller.tables.versions import join_error
+from engine.controller.tables.versions import join_error, resumed_version
 from engine.model.ids import NodeId
 from engine.model.topic_name import follows_internal_factor
 
@@ -105,7 +105,7 @@ def _version(state: ClusterState, command: RegisterBroker) -> int:
     """Return the cluster version after this broker joins. A sole broker activates the latest version that it
     supports.
     """
-    active = state.features.version
+    active = resumed_version(state.features.version, command.versions)
     if state.features.cluster_uuid is None:
         return max(active, command.founding_version)
     alone = all(broker.host_uuid == command.host_uuid for broker in state.brokers.by_id.values())

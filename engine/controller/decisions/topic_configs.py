@@ -7,13 +7,6 @@ from engine.controller.decisions.decision import TopicChangeRefused
 from engine.controller.decisions.limits import TOPIC_CONFIG_CHARS_MAX
 from engine.controller.decisions.racks import empty_racks_warning
 from engine.controller.tables.state import ClusterState
-from engine.controller.tables.versions import (
-    COMPACTED_ARCHIVES,
-    ICEBERG,
-    OBJECT_STORAGE,
-    SCHEMA_VALIDATION,
-    STORAGE_MODES,
-)
 from engine.model.topic_config import (
     SCHEMA_CHECKS,
     SCHEMA_MODES,
@@ -41,7 +34,6 @@ UPLOADING = ("redpanda.remote.write", "remote.storage.enable")
 ICEBERG_MODE = "redpanda.iceberg.mode"
 VALIDATION = "enable_schema_id_validation"
 WARNING_CHARS_MAX = 2_000
-OLD_BROKERS_REASON = "some brokers run a release that cannot have compacted topics in object storage"
 TOMBSTONES_KEPT_WARNING = (
     "delete.retention.ms has no effect on topics in object storage: they keep their tombstones"
 )
@@ -74,9 +66,10 @@ def check_config(name: str, value: str) -> str:
 
 
 def check_supported_by_all_brokers(state: ClusterState, configs: Mapping[str, str]) -> None:
-    """Raise `TopicChangeRefused` (40) for a name or value that brokers of an older release in the cluster cannot parse."""
+    """Raise `TopicChangeRefused` (40) for a value that brokers of the previous release in the cluster would ignore."""
     for name, value in configs.items():
-        if TOPIC_PROPERTIES[name].required_version(value) > state.features.version:
+        entry = TOPIC_PROPERTIES[name]
+        if state.features.version < (entry.ignored_before or 0) and value != str(entry.default):
             raise TopicChangeRefused(
                 ErrorCode.INVALID_CONFIG,
                 f"{name}={value}: some brokers run a release that does not know it: upgrade them first",
@@ -93,11 +86,7 @@ def check_schema_validation(state: ClusterState, configs: Mapping[str, str]) -> 
             if index >= SCHEMA_MODES.get(mode, 0):
                 required_mode = "compat" if index else "redpanda"
                 reason = f"the cluster property {VALIDATION} is {mode}: set it to {required_mode} first"
-            elif not state.features.has(SCHEMA_VALIDATION):
-                reason = "some brokers run a release that does not check schema ids: upgrade them first"
-            else:
-                continue
-            raise TopicChangeRefused(ErrorCode.INVALID_CONFIG, f"{name}=true has no effect: {reason}")
+                raise TopicChangeRefused(ErrorCode.INVALID_CONFIG, f"{name}=true has no effect: {reason}")
 
 
 def with_object_storage(state: ClusterState, configs: Mapping[str, str]) -> dict[str, str]:
@@ -107,18 +96,14 @@ def with_object_storage(state: ClusterState, configs: Mapping[str, str]) -> dict
     """
     result = dict(configs)
     cluster = state.config.values
-    if cluster.get("cloud_storage_enabled") is not True or _is_too_new(state, configs):
+    if cluster.get("cloud_storage_enabled") is not True:
         return result
-    if (
-        not state.features.has(OBJECT_STORAGE)
-        or "remote.storage.enable" in configs
-        or STORAGE_MODE in configs
-    ):
+    if "remote.storage.enable" in configs or STORAGE_MODE in configs:
         return result
     mode = str(cluster.get(DEFAULT_MODE, "unset"))
     if mode == "cloud" and is_compacted(state, configs):
         return result
-    if mode != "unset" and state.features.has(STORAGE_MODES) and not any(name in configs for name in REMOTE):
+    if mode != "unset" and not any(name in configs for name in REMOTE):
         return {**result, STORAGE_MODE: mode}
     for name, default in REMOTE_DEFAULTS.items():
         if cluster.get(default) is True:
@@ -129,11 +114,6 @@ def with_object_storage(state: ClusterState, configs: Mapping[str, str]) -> dict
 def is_compacted(state: ClusterState, configs: Mapping[str, str]) -> bool:
     """Return whether a topic with these configs is compacted."""
     return "compact" in (configs.get("cleanup.policy") or str(state.config.values.get("log_cleanup_policy")))
-
-
-def _is_too_new(state: ClusterState, configs: Mapping[str, str]) -> bool:
-    """Return whether the topic is compacted and some brokers cannot upload compacted topics."""
-    return is_compacted(state, configs) and not state.features.has(COMPACTED_ARCHIVES)
 
 
 def first_enabled(configs: Mapping[str, str], names: Sequence[str]) -> str | None:
@@ -168,18 +148,15 @@ def compaction_refusal(state: ClusterState, after: Mapping[str, object]) -> str 
     name = "log_cleanup_policy"
     if after.get(name) == state.config.values.get(name) or "compact" not in str(after.get(name)):
         return None
-    is_known = state.features.has(COMPACTED_ARCHIVES)
     affected = sorted(
         topic.name
         for topic in state.topics.by_name.values()
-        if "cleanup.policy" not in topic.configs
-        and object_storage_config(topic.configs)
-        and (not is_known or topic.configs.get(STORAGE_MODE) == "cloud")
+        if "cleanup.policy" not in topic.configs and topic.configs.get(STORAGE_MODE) == "cloud"
     )
     if not affected:
         return None
     more = f" and {len(affected) - 3} more" if len(affected) > 3 else ""
-    reason = f"topics with {STORAGE_MODE}=cloud cannot be compacted" if is_known else OLD_BROKERS_REASON
+    reason = f"topics with {STORAGE_MODE}=cloud cannot be compacted"
     return f"{reason}: set cleanup.policy=delete on {', '.join(affected[:3])}{more} first"
 
 
@@ -191,7 +168,6 @@ def check_object_storage(state: ClusterState, configs: Mapping[str, str]) -> Non
             state,
             switch,
             enabled="cloud_storage_enabled",
-            feature=STORAGE_MODES if switch.startswith(STORAGE_MODE) else OBJECT_STORAGE,
             otherwise="the cluster has no object storage: set cloud_storage_enabled and cloud_storage_bucket first",
         )
 
@@ -215,10 +191,6 @@ def check_storage_conflicts(state: ClusterState, configs: Mapping[str, str]) -> 
             ErrorCode.INVALID_CONFIG,
             f"{switch}: such topics upload every record: remove {COPY_DISABLE}=true",
         )
-    if _is_too_new(state, configs):
-        raise TopicChangeRefused(
-            ErrorCode.INVALID_CONFIG, f"{switch}: {OLD_BROKERS_REASON}: upgrade them first"
-        )
 
 
 def check_iceberg(state: ClusterState, configs: Mapping[str, str]) -> None:
@@ -230,24 +202,14 @@ def check_iceberg(state: ClusterState, configs: Mapping[str, str]) -> None:
         state,
         f"{ICEBERG_MODE}={mode}",
         enabled="iceberg_enabled",
-        feature=ICEBERG,
         otherwise="the cluster writes no Iceberg tables: set the cluster property iceberg_enabled first",
     )
 
 
-def _check_service(state: ClusterState, switch: str, *, enabled: str, feature: str, otherwise: str) -> None:
-    """Raise `TopicChangeRefused` (40) unless the cluster supports the config `switch` (NAME=VALUE).
-
-    The cluster property `enabled` must be true, or `otherwise` is the error, and all brokers must support
-    `feature`.
-    """
+def _check_service(state: ClusterState, switch: str, *, enabled: str, otherwise: str) -> None:
+    """Raise `TopicChangeRefused` (40) for the config `switch` (NAME=VALUE) unless the property `enabled` is true."""
     if state.config.values.get(enabled) is not True:
-        reason = otherwise
-    elif not state.features.has(feature):
-        reason = "some brokers run a release that does not know it: upgrade them first"
-    else:
-        return
-    raise TopicChangeRefused(ErrorCode.INVALID_CONFIG, f"{switch}: {reason}")
+        raise TopicChangeRefused(ErrorCode.INVALID_CONFIG, f"{switch}: {otherwise}")
 
 
 def config_warnings(state: ClusterState, configs: Mapping[str, str]) -> str | None:

@@ -22,7 +22,6 @@ from engine.controller.tables.transforms import (
     TransformRemoved,
     TransformSet,
 )
-from engine.controller.tables.versions import ON_WRITE, ON_WRITE_BEFORE_TOPIC
 from engine.model.host_port import host_and_port
 from engine.model.topic_config import STORAGE_MODE
 from engine.model.topic_name import SYSTEM_TOPICS, topic_name_error
@@ -171,10 +170,6 @@ def _on_write_error(state: ClusterState, new: Transform) -> str | None:
     if not new.on_write:
         return None
     name, topic = new.input_topic, state.topics.by_name.get(new.input_topic)
-    if not state.features.has(ON_WRITE):
-        return "a broker of an earlier release would store the originals: upgrade all brokers first"
-    if topic is None and not state.features.has(ON_WRITE_BEFORE_TOPIC):
-        return f"topic {name[:300]!r} does not exist, and its transform can precede it only once all brokers are upgraded"
     if (other := state.transforms.on_write(name)) is not None and other.name != new.name:
         return f"{name} already has the on-write transform {other.name}: replace it with --name {other.name}"
     if problem := topic_name_error(name) if topic is None else on_write_conflict(name, topic.configs):

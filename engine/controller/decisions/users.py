@@ -12,7 +12,6 @@ from engine.controller.tables.records import Record, as_json
 from engine.controller.tables.roles import RoleChanged
 from engine.controller.tables.state import ClusterState
 from engine.controller.tables.users import CredentialRemoved, CredentialSet, LoginSecretSet
-from engine.controller.tables.versions import ACCOUNT_IDS
 from engine.security.scram import HASHES, ITERATIONS, ITERATIONS_MAX, SALT_BYTES_MAX, ScramCredential
 from engine.security.superusers import SUPERUSERS, superuser_names
 from engine.security.user_names import user_name_error
@@ -117,8 +116,7 @@ def _records(state: ClusterState, change: UserChange, seed: bytes) -> list[Recor
     if change.credential is None:
         removed = [change.mechanism] if change.mechanism else list(user_mechanisms)
         return [CredentialRemoved(user=change.user, mechanism=mechanism) for mechanism in removed]
-    needs_id = not user_mechanisms and state.features.has(ACCOUNT_IDS)
-    account_id = hashlib.sha256(seed).hexdigest()[:16] if needs_id else ""
+    account_id = "" if user_mechanisms else hashlib.sha256(seed).hexdigest()[:16]
     records: list[Record] = [
         CredentialSet(user=change.user, credential=change.credential, account_id=account_id)
     ]

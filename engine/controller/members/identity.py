@@ -40,6 +40,11 @@ def host_uuid(disk: Disk, directory: Path) -> UUID:
     return fresh
 
 
+def ensure_uuid(disk: Disk, directory: Path) -> UUID:
+    """Like `host_uuid`, but change nothing if the uuid exists, because the start may still be refused."""
+    return stored_uuid(disk, directory) or host_uuid(disk, directory)
+
+
 def stored_uuid(disk: Disk, directory: Path) -> UUID | None:
     """Return the data directory's uuid, if it has one, without repairing a copy. Raises `StartFailed`."""
     try:

@@ -46,7 +46,7 @@ class Membership:
     active_version: int | None = None
     """The last known active cluster version."""
     hosts: tuple[tuple[int, ...], ...] = ()
-    """The node ids of each host with several shards, in order, once the cluster uses hubs."""
+    """The node ids of each host with several shards, in order."""
 
 
 def read_active_version(disk: Disk, directory: Path) -> int | None:

@@ -2,7 +2,6 @@
 
 from engine.controller.runtime import Controller
 from engine.controller.tables.brokers import HostKey
-from engine.controller.tables.versions import RELAYED_CALLS
 from engine.model.ids import NodeId
 
 THIRD_HOSTS_MAX = 3
@@ -15,7 +14,7 @@ def relay_candidates(controller: Controller, target: int) -> list[int]:
     shards, which spreads the load.
     """
     brokers, own = controller.brokers, controller.node_id
-    if not (controller.state.features.has(RELAYED_CALLS) and controller.is_running(target)):
+    if not controller.is_running(target):
         return []
     shards: dict[HostKey, list[int]] = {}
     for node, broker in brokers.items():

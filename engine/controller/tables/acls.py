@@ -6,9 +6,7 @@ from dataclasses import asdict, dataclass, field
 from msgspec import convert
 
 from engine.controller.tables.records import Json, Record, RecordKind
-from engine.controller.tables.versions import ACLS, CIDR_ACLS, FEATURES, REGISTRY_ACLS, ROLES
-from engine.security.acls import REGISTRY_RESOURCES, Acl, AclIndex
-from engine.security.roles import ROLE_TYPE
+from engine.security.acls import Acl, AclIndex
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,21 +37,9 @@ class AclRemoved:
         return cls(acl=convert(body, Acl))
 
 
-def _needs(record: Record) -> int:
-    """Return the cluster version that the record needs. Older brokers would ignore deny ACLs for roles,
-    registry resources or address ranges.
-    """
-    if isinstance(record, AclAdded) and "/" in record.acl.host:
-        return FEATURES[CIDR_ACLS]
-    if isinstance(record, AclAdded) and record.acl.resource_type in REGISTRY_RESOURCES:
-        return FEATURES[REGISTRY_ACLS]
-    is_role = isinstance(record, AclAdded) and record.acl.principal.startswith(f"{ROLE_TYPE}:")
-    return FEATURES[ROLES if is_role else ACLS]
-
-
 KINDS = (
-    RecordKind(name="acl_added", version=1, type=AclAdded, needs=_needs),
-    RecordKind(name="acl_removed", version=1, type=AclRemoved, needs=_needs),
+    RecordKind(name="acl_added", version=1, type=AclAdded),
+    RecordKind(name="acl_removed", version=1, type=AclRemoved),
 )
 
 

@@ -19,7 +19,7 @@ from engine.controller.tables.records import (
     items,
     string,
 )
-from engine.controller.tables.versions import BASELINE, BASELINE_ONLY, FEATURES, HOST_SHARDS, VersionRange
+from engine.controller.tables.versions import BASELINE, BASELINE_ONLY, VersionRange
 from engine.model.ids import NodeId
 
 HostKey = UUID | NodeId
@@ -164,12 +164,7 @@ class NodeIdsUsed(Struct, frozen=True, kw_only=True, rename={"next_node_id": "ne
 
 
 KINDS = (
-    RecordKind(
-        name="broker_registered",
-        version=2,
-        type=BrokerRegistered,
-        needs=lambda record: BASELINE if record.broker.place is None else FEATURES[HOST_SHARDS],
-    ),
+    RecordKind(name="broker_registered", version=2, type=BrokerRegistered),
     RecordKind(name="broker_state", version=1, type=BrokerStateSet),
     RecordKind(name="broker_removed", version=1, type=BrokerRemoved),
     RecordKind(name="node_ids", version=2, type=NodeIdsUsed),

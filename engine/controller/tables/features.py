@@ -7,7 +7,7 @@ from uuid import UUID
 from msgspec import Struct
 
 from engine.controller.tables.records import Json, Record, RecordKind, string
-from engine.controller.tables.versions import BASELINE, FEATURES
+from engine.controller.tables.versions import BASELINE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,10 +57,6 @@ class Features:
     original_version: int = BASELINE
     """The version with which the cluster was created."""
     levels: dict[str, int] = field(default_factory=dict)
-
-    def has(self, feature: str) -> bool:
-        """Return whether the active version includes `feature`."""
-        return self.version >= FEATURES[feature]
 
     def replay(self, record: Record) -> bool:
         """Apply a record, or return False if it belongs to another table."""

@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from msgspec import Struct
 
 from engine.controller.tables.records import Record, RecordKind
-from engine.controller.tables.versions import FEATURES, GROUP_CONFIGS
 
 
 class GroupConfigsSet(Struct, frozen=True, kw_only=True):
@@ -16,11 +15,7 @@ class GroupConfigsSet(Struct, frozen=True, kw_only=True):
     configs: Mapping[str, str]
 
 
-def _needs(_record: Record) -> int:
-    return FEATURES[GROUP_CONFIGS]
-
-
-KINDS = (RecordKind(name="group_configs_set", version=1, type=GroupConfigsSet, needs=_needs),)
+KINDS = (RecordKind(name="group_configs_set", version=1, type=GroupConfigsSet),)
 
 
 @dataclass(slots=True)

@@ -10,7 +10,6 @@ from uuid import UUID
 
 from engine.controller.tables.records import Json, Record, RecordKind, boolean, integer, items, string
 from engine.controller.tables.topics import ArchiveOrigin
-from engine.controller.tables.versions import FEATURES, MOUNTING
 
 EXECUTING, CUT_OVER, FINISHED, CANCELING, CANCELLED = (
     "executing",
@@ -88,9 +87,7 @@ class MountChanged:
         )
 
 
-KINDS = (
-    RecordKind(name="mount_changed", version=1, type=MountChanged, needs=lambda _record: FEATURES[MOUNTING]),
-)
+KINDS = (RecordKind(name="mount_changed", version=1, type=MountChanged),)
 
 
 @dataclass(slots=True)

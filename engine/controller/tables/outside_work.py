@@ -5,14 +5,12 @@ Each stays pending until the controller leader has carried it out.
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from functools import partial
 from uuid import UUID
 
 from msgspec import Struct
 
 from engine.controller.tables.records import Json, Record, RecordKind, integer, string
 from engine.controller.tables.topics import ArchiveOrigin
-from engine.controller.tables.versions import FEATURES, OBJECT_STORAGE, TABLE_DROPS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,13 +66,11 @@ class TableDropFinished(Struct, frozen=True, kw_only=True, rename={"topic_id": "
     topic_id: UUID
 
 
-_purge_kind = partial(RecordKind, version=1, needs=lambda _record: FEATURES[OBJECT_STORAGE])
-_drop_kind = partial(RecordKind, version=1, needs=lambda _record: FEATURES[TABLE_DROPS])
 KINDS = (
-    _purge_kind(name="purge_begun", type=PurgeBegun),
-    _purge_kind(name="purge_finished", type=PurgeFinished),
-    _drop_kind(name="table_drop_begun", type=TableDropBegun),
-    _drop_kind(name="table_drop_finished", type=TableDropFinished),
+    RecordKind(name="purge_begun", version=1, type=PurgeBegun),
+    RecordKind(name="purge_finished", version=1, type=PurgeFinished),
+    RecordKind(name="table_drop_begun", version=1, type=TableDropBegun),
+    RecordKind(name="table_drop_finished", version=1, type=TableDropFinished),
 )
 
 

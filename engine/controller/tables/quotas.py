@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from msgspec import Struct
 
 from engine.controller.tables.records import Record, RecordKind
-from engine.controller.tables.versions import FEATURES, QUOTAS
 from engine.model.client_quotas import Entity, QuotaIndex
 
 
@@ -25,13 +24,9 @@ class QuotaRemoved(Struct, frozen=True, kw_only=True):
     limit: str
 
 
-def _needs(_record: Record) -> int:
-    return FEATURES[QUOTAS]
-
-
 KINDS = (
-    RecordKind(name="quota_set", version=1, type=QuotaSet, needs=_needs),
-    RecordKind(name="quota_removed", version=1, type=QuotaRemoved, needs=_needs),
+    RecordKind(name="quota_set", version=1, type=QuotaSet),
+    RecordKind(name="quota_removed", version=1, type=QuotaRemoved),
 )
 
 

@@ -10,16 +10,15 @@ skipping it would make the brokers' states differ silently, so an older release 
 """
 
 import json
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias
+from typing import Protocol, TypeAlias
 from uuid import UUID
 
 from msgspec import Struct, ValidationError, convert, to_builtins
 
 from engine.config.property import PropertyValue
 from engine.controller.errors import UnknownRecord
-from engine.controller.tables.versions import BASELINE
 
 Json: TypeAlias = "bool | int | float | str | list[Json] | dict[str, Json] | None"
 
@@ -52,8 +51,6 @@ class RecordKind:
     version: int
     """The version that is written, and the highest that is read; 1 to 255."""
     type: type[Record]
-    needs: Callable[[Any], int] = lambda _record: BASELINE
-    """The cluster version a record needs before it may be written."""
 
 
 class RecordCodec:
@@ -75,10 +72,6 @@ class RecordCodec:
         # Unlike msgspec's encoder, json keeps infinite floats and writes exponents as earlier releases do.
         body = json.dumps(values, separators=(",", ":"), ensure_ascii=False, default=lambda uuid: uuid.hex)
         return kind.name.encode(), bytes((kind.version,)) + body.encode()
-
-    def needs(self, record: Record) -> int:
-        """Return the cluster version that must be active before `record` may be written."""
-        return self._by_type[type(record)].needs(record)
 
     def decode(self, key: bytes | None, value: bytes | None) -> Record:
         """Decode a record from its key and value. Raises `UnknownRecord`."""

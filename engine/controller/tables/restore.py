@@ -11,7 +11,6 @@ from uuid import UUID
 from msgspec import Struct
 
 from engine.controller.tables.records import Json, Record, RecordKind, integer, items, string
-from engine.controller.tables.versions import FEATURES, RESTORE_PLANS
 from engine.model.ids import NO_TOPIC_ID
 
 USER, ROLE, ACL, QUOTA, GROUP_CONFIG, PROPERTY = "user", "role", "acl", "quota", "group_config", "property"
@@ -98,13 +97,9 @@ class RestoreBegun(Struct, frozen=True, kw_only=True, rename={"restore_id": "id"
     """When the lost cluster's metadata backup was uploaded."""
 
 
-def _needs(_record: Record) -> int:
-    return FEATURES[RESTORE_PLANS]
-
-
 KINDS = (
-    RecordKind(name="restore_items", version=1, type=RestoreItemsSet, needs=_needs),
-    RecordKind(name="restore_begun", version=1, type=RestoreBegun, needs=_needs),
+    RecordKind(name="restore_items", version=1, type=RestoreItemsSet),
+    RecordKind(name="restore_begun", version=1, type=RestoreBegun),
 )
 
 

@@ -6,7 +6,6 @@ from dataclasses import dataclass, field
 from msgspec import Struct
 
 from engine.controller.tables.records import Record, RecordKind
-from engine.controller.tables.versions import FEATURES, ROLES
 from engine.security.roles import role_principal
 
 MEMBERS_PER_RECORD = 1_000
@@ -29,13 +28,9 @@ class RoleRemoved(Struct, frozen=True, kw_only=True):
     role: str
 
 
-def _needs(_record: Record) -> int:
-    return FEATURES[ROLES]
-
-
 KINDS = (
-    RecordKind(name="role_changed", version=1, type=RoleChanged, needs=_needs),
-    RecordKind(name="role_removed", version=1, type=RoleRemoved, needs=_needs),
+    RecordKind(name="role_changed", version=1, type=RoleChanged),
+    RecordKind(name="role_removed", version=1, type=RoleRemoved),
 )
 
 

@@ -21,13 +21,6 @@ from engine.controller.tables.records import (
     string,
     strings,
 )
-from engine.controller.tables.versions import (
-    BASELINE,
-    DISABLED_PARTITIONS,
-    FEATURES,
-    OBJECT_STORAGE,
-    UNSAFE_RECOVERY,
-)
 from engine.model.ids import TopicId
 from engine.model.topic_name import is_internal
 from engine.objectstore.names import RemoteTopic
@@ -387,34 +380,14 @@ class LogIdsUsed(Struct, frozen=True, kw_only=True, omit_defaults=True, rename={
 
 
 KINDS = (
-    RecordKind(
-        name="topic_created",
-        version=2,
-        type=TopicCreated,
-        needs=lambda record: BASELINE if record.origin is None else FEATURES[OBJECT_STORAGE],
-    ),
+    RecordKind(name="topic_created", version=2, type=TopicCreated),
     RecordKind(name="topic_deleted", version=1, type=TopicDeleted),
     RecordKind(name="partitions_added", version=2, type=PartitionsAdded),
     RecordKind(name="topic_configs", version=1, type=TopicConfigsSet),
     RecordKind(name="replicas", version=1, type=ReplicasSet),
-    RecordKind(
-        name="replicas_forced",
-        version=1,
-        type=ReplicasForced,
-        needs=lambda _record: FEATURES[UNSAFE_RECOVERY],
-    ),
-    RecordKind(
-        name="partitions_disabled",
-        version=1,
-        type=PartitionsDisabled,
-        needs=lambda _record: FEATURES[DISABLED_PARTITIONS],
-    ),
-    RecordKind(
-        name="partitions_archived",
-        version=1,
-        type=PartitionsArchived,
-        needs=lambda _record: FEATURES[OBJECT_STORAGE],
-    ),
+    RecordKind(name="replicas_forced", version=1, type=ReplicasForced),
+    RecordKind(name="partitions_disabled", version=1, type=PartitionsDisabled),
+    RecordKind(name="partitions_archived", version=1, type=PartitionsArchived),
     RecordKind(name="log_ids", version=1, type=LogIdsUsed),
 )
 

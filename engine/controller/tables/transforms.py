@@ -7,7 +7,6 @@ from uuid import UUID
 from msgspec import Struct, convert
 
 from engine.controller.tables.records import Json, Record, RecordKind, boolean, integer, items, string
-from engine.controller.tables.versions import FEATURES, ON_WRITE, TRANSFORMS
 
 STOP, SKIP, DEAD_LETTER = "stop", "skip", "dead-letter"
 """The policies for a record that the transform fails to process."""
@@ -154,15 +153,9 @@ class TransformRemoved(Struct, frozen=True, kw_only=True):
     name: str
 
 
-def _needs(record: Record) -> int:
-    return FEATURES[
-        ON_WRITE if isinstance(record, TransformSet) and record.transform.on_write else TRANSFORMS
-    ]
-
-
 KINDS = (
-    RecordKind(name="transform_set", version=1, type=TransformSet, needs=_needs),
-    RecordKind(name="transform_removed", version=1, type=TransformRemoved, needs=_needs),
+    RecordKind(name="transform_set", version=1, type=TransformSet),
+    RecordKind(name="transform_removed", version=1, type=TransformRemoved),
 )
 
 

@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 from msgspec import Struct, convert, to_builtins
 
 from engine.controller.tables.records import Json, Record, RecordKind, string
-from engine.controller.tables.versions import ACCOUNT_IDS, FEATURES, USERS
 from engine.security.scram import HASHES, ScramCredential
 
 
@@ -50,14 +49,10 @@ class LoginSecretSet(Struct, frozen=True, kw_only=True):
     secret: bytes
 
 
-def _needs(record: Record) -> int:
-    return FEATURES[ACCOUNT_IDS if isinstance(record, CredentialSet) and record.account_id else USERS]
-
-
 KINDS = (
-    RecordKind(name="scram_credential", version=1, type=CredentialSet, needs=_needs),
-    RecordKind(name="scram_credential_removed", version=1, type=CredentialRemoved, needs=_needs),
-    RecordKind(name="login_secret", version=1, type=LoginSecretSet, needs=_needs),
+    RecordKind(name="scram_credential", version=1, type=CredentialSet),
+    RecordKind(name="scram_credential_removed", version=1, type=CredentialRemoved),
+    RecordKind(name="login_secret", version=1, type=LoginSecretSet),
 )
 
 

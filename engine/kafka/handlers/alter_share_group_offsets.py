@@ -4,7 +4,6 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 from uuid import UUID
 
-from engine.controller.tables.versions import SHARE_GROUPS
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
 from engine.kafka.log_ranges import fetch_log_ranges
@@ -19,8 +18,6 @@ if TYPE_CHECKING:
 
 async def handle(request: AlterShareGroupOffsetsRequest, context: RequestContext) -> Mapping[str, object]:
     """Set the offsets of existing partitions and respond once they are stored. Unknown partitions get an error."""
-    if not context.services.controller.state.features.has(SHARE_GROUPS):
-        return {"error_code": ErrorCode.UNSUPPORTED_VERSION, "responses": []}
     indexes = {each.topic_name: [item.partition_index for item in each.partitions] for each in request.topics}
     log_ranges = await fetch_log_ranges(indexes, context)
     starts: dict[tuple[UUID, int], int] = {}

@@ -10,13 +10,6 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from engine.controller.tables.features import Features
-from engine.controller.tables.versions import (
-    CONSUMER_GROUPS,
-    SHARE_GROUPS,
-    STREAMS_GROUPS,
-    TRANSACTION_EPOCHS,
-)
 from engine.kafka.conditions import wrong_broker
 from engine.kafka.dispatch import DispatchTable, HotApi
 from engine.security.session import NAME_CHARS_MAX
@@ -52,14 +45,8 @@ streams.version streams groups (KIP-1071). Level 2 of transaction.version enable
 (KIP-890).
 """
 
-FINALIZED = {
-    "group.version": CONSUMER_GROUPS,
-    "metadata.version": STREAMS_GROUPS,
-    "share.version": SHARE_GROUPS,
-    "streams.version": STREAMS_GROUPS,
-    "transaction.version": TRANSACTION_EPOCHS,
-}
-"""Maps each Kafka feature to the internal cluster feature that finalizes it at its highest level."""
+FINALIZED = {name: highest for name, (_, highest) in FEATURES.items()}
+"""The level of each feature."""
 
 _SOFTWARE = re.compile(r"[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?", re.ASCII)
 
@@ -67,11 +54,6 @@ REQUEST_BYTES_MAX = 64 * 1024
 """Twice the longest possible client id. Kept small because the request is unauthenticated and decoded on the
 event loop.
 """
-
-
-def finalized_features(cluster: Features) -> dict[str, int]:
-    """Return the finalized level of each enabled feature."""
-    return {name: FEATURES[name][1] for name, feature in FINALIZED.items() if cluster.has(feature)}
 
 
 def _request_error(request: Message, services: Services) -> ErrorCode:
@@ -126,14 +108,13 @@ def handle(call: Call) -> None:
 @lru_cache(maxsize=16)
 def _response(version: int, dispatch: DispatchTable, cluster_version: int) -> bytes:
     """Encode the successful response, which is the same for all clients."""
-    finalized = finalized_features(Features(version=cluster_version))
     return encode_api_versions_response(
         version,
         dispatch.advertised(),
         supported_features=FEATURES,
-        finalized_features=finalized,
+        finalized_features=FINALIZED,
         # Clients accept new levels only with a higher epoch.
-        finalized_features_epoch=cluster_version if finalized else 0,
+        finalized_features_epoch=cluster_version,
     )
 
 

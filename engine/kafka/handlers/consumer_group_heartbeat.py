@@ -5,7 +5,6 @@ from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
 from uuid import uuid4
 
-from engine.controller.tables.versions import CONSUMER_GROUPS, FEATURES
 from engine.coordinator.groups.conditions import heartbeat_rejected
 from engine.coordinator.groups.consumer.messages import ConsumerHeartbeat
 from engine.coordinator.groups.modern.member import JOINING_EPOCH
@@ -27,9 +26,6 @@ CLIENT_GENERATED_MEMBER_ID_FROM = 1
 
 async def handle(request: ConsumerGroupHeartbeatRequest, context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
-    if not context.services.controller.state.features.has(CONSUMER_GROUPS):
-        message = f"requires cluster version {FEATURES[CONSUMER_GROUPS]}: upgrade all brokers first"
-        return {"error_code": ErrorCode.UNSUPPORTED_VERSION, "error_message": message}
     if request.subscribed_topic_regex:
         try:
             await asyncio.to_thread(check_pattern, request.subscribed_topic_regex)

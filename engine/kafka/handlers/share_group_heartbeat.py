@@ -3,13 +3,11 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from engine.controller.tables.versions import FEATURES, SHARE_GROUPS
 from engine.coordinator.groups.modern.partitions import by_topic
 from engine.coordinator.groups.share.messages import ShareHeartbeat
 from engine.kafka.context import RequestContext
 from engine.kafka.dispatch import ColdApi
 from engine.wire.api_keys import ApiKey
-from engine.wire.error_codes import ErrorCode
 
 if TYPE_CHECKING:
     from engine.wire.request_types import ShareGroupHeartbeatRequest
@@ -17,9 +15,6 @@ if TYPE_CHECKING:
 
 async def handle(request: ShareGroupHeartbeatRequest, context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
-    if not context.services.controller.state.features.has(SHARE_GROUPS):
-        message = f"requires cluster version {FEATURES[SHARE_GROUPS]}: upgrade all brokers first"
-        return {"error_code": ErrorCode.UNSUPPORTED_VERSION, "error_message": message}
     names = request.subscribed_topic_names
     response = await context.services.coordinator.share_heartbeat(
         ShareHeartbeat(

@@ -3,7 +3,6 @@
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
 
-from engine.controller.tables.versions import FEATURES, STATIC_STREAMS_MEMBERS, STREAMS_GROUPS
 from engine.coordinator.groups.errors import GroupRecordError
 from engine.coordinator.groups.streams.messages import StreamsHeartbeat
 from engine.coordinator.groups.streams.records import task_lists, tasks_of, topology_of
@@ -26,17 +25,7 @@ _NO_ASSIGNMENT = dict.fromkeys(("active_tasks", "standby_tasks", "warmup_tasks")
 
 async def handle(request: StreamsGroupHeartbeatRequest, context: RequestContext) -> Mapping[str, object]:
     """Process the heartbeat, and respond once the resulting state is stored."""
-    features = context.services.controller.state.features
-    if not features.has(STREAMS_GROUPS):
-        message = f"requires cluster version {FEATURES[STREAMS_GROUPS]}: upgrade all brokers first"
-        return {"error_code": ErrorCode.UNSUPPORTED_VERSION, "error_message": message}
     topology = request.topology
-    if request.instance_id is not None and not features.has(STATIC_STREAMS_MEMBERS):
-        message = (
-            f"static members (group.instance.id) require cluster version {FEATURES[STATIC_STREAMS_MEMBERS]}: "
-            "upgrade all brokers first"
-        )
-        return {"error_code": ErrorCode.INVALID_REQUEST, "error_message": message}
     if topology is not None and any(part.source_topic_regex for part in topology.subtopologies):
         message = "sources that are regular expressions are not supported"
         return {"error_code": ErrorCode.STREAMS_INVALID_TOPOLOGY, "error_message": message}

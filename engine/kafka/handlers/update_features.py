@@ -1,14 +1,10 @@
-"""UpdateFeatures 0-2 (KIP-584, KIP-1022): accepts the current feature levels and rejects any others.
-
-Levels follow the cluster version, which the controller raises once all brokers are upgraded
-(`engine.controller.tables.versions`).
-"""
+"""UpdateFeatures 0-2 (KIP-584, KIP-1022): accepts the current feature levels and rejects any others."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from engine.kafka.dispatch import ColdApi
-from engine.kafka.handlers.api_versions import FEATURES, finalized_features
+from engine.kafka.handlers.api_versions import FINALIZED
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
 
@@ -19,8 +15,7 @@ if TYPE_CHECKING:
 
 async def handle(request: UpdateFeaturesRequest, context: RequestContext) -> Mapping[str, object]:
     """Confirm the requested levels, or reject the whole request if any differs from the finalized level."""
-    finalized = finalized_features(context.services.controller.state.features)
-    reasons = (_refusal(update, finalized) for update in request.feature_updates)
+    reasons = (_refusal(update) for update in request.feature_updates)
     refusal = next(filter(None, reasons), None)
     code = ErrorCode.NONE if refusal is None else ErrorCode.INVALID_UPDATE_VERSION
     confirmed = request.feature_updates if refusal is None else ()
@@ -34,16 +29,13 @@ async def handle(request: UpdateFeaturesRequest, context: RequestContext) -> Map
     }
 
 
-def _refusal(update: UpdateFeaturesRequest.FeatureUpdates, finalized: Mapping[str, int]) -> str | None:
+def _refusal(update: UpdateFeaturesRequest.FeatureUpdates) -> str | None:
     name, requested = update.feature, update.max_version_level
-    if name not in FEATURES:
-        return f"unknown feature {name!r}; supported: {', '.join(FEATURES)}"
-    level = finalized.get(name, 0)
+    if name not in FINALIZED:
+        return f"unknown feature {name!r}; supported: {', '.join(FINALIZED)}"
+    level = FINALIZED[name]
     if requested == level:
         return None
-    lowest, highest = FEATURES[name]
-    if level < requested and lowest <= requested <= highest:
-        return f"{name} is raised from {level} to {highest} automatically once all brokers are upgraded"
     return f"{name} stays at {level}: feature levels are determined by the release that all brokers run"
 
 

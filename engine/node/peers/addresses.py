@@ -11,7 +11,7 @@ from engine.controller.members.formation import Formation
 from engine.controller.members.gossip import Gossip
 from engine.controller.members.membership import Membership
 from engine.controller.runtime import Controller
-from engine.controller.tables.versions import HOST_HUBS
+from engine.controller.tables.versions import SUPPORTED
 from engine.node.find_cluster import DiscoveredCluster
 from engine.raft.driver import GroupManager
 from engine.rpc.errors import HelloRefused, Refusal, RpcError
@@ -124,7 +124,7 @@ class PeerAddresses:
 
     def _hosts(self, stored: Membership) -> tuple[tuple[int, ...], ...]:
         state = self._controller.state
-        if not state.features.has(HOST_HUBS) or (stored.hosts and not self._controller.started):
+        if stored.hosts and not self._controller.started:
             return stored.hosts  # a replay passes through the cluster's past
         hosts: dict[object, list[int]] = {}
         for broker in sorted(
@@ -138,7 +138,7 @@ class PeerAddresses:
         formation, controller = self._formation, self._controller
         stored = formation.known or self._discovered.membership
         state = controller.state
-        uuid = state.features.cluster_uuid
+        uuid, version = state.features.cluster_uuid, state.features.version
         peers = {
             int(node_id): (broker.rpc.host, broker.rpc.port)
             for node_id, broker in controller.brokers.items()
@@ -155,7 +155,8 @@ class PeerAddresses:
             },
             by_uuid=stored.by_uuid,
             founding_version=stored.founding_version,
-            active_version=state.features.version,
+            # A replay passes through versions at which the next start would take this for an old cluster.
+            active_version=version if version >= SUPPORTED.earliest else stored.active_version,
             hosts=self._hosts(stored),
         )
         if controller.node_id in controller.brokers:

@@ -25,7 +25,7 @@ from engine.base.startup import system_failure
 from engine.config.address import Address
 from engine.config.host_limits import available_bytes, cpu_quota
 from engine.config.node_config import NodeConfig
-from engine.controller.members.identity import host_uuid
+from engine.controller.members.identity import ensure_uuid
 from engine.node import file_owners
 from engine.node.arguments import Arguments
 from engine.node.cluster_entry import require_way_into_cluster
@@ -76,7 +76,7 @@ def _supervise(config: NodeConfig, arguments: Arguments, argv: Sequence[str]) ->
         for plan in plans:
             refuse_newer(HostDisk(), plan.config.data_directory, arguments.versions)
         enroll(config, HostDisk(), arguments.join_token_file)
-        host_uuid(HostDisk(), config.data_directory)  # create it before the shards read it
+        ensure_uuid(HostDisk(), config.data_directory)  # create it before the shards read it
         certify_shards(plans[0].config, [plan.config for plan in plans[1:]], HostDisk())
         _check_port_free(config.rpc_server)
         for plan in plans:

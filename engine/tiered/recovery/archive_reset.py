@@ -10,7 +10,6 @@ from engine.base.errors import ChangeRefused
 from engine.controller.decisions.commands import ArchiveChange, ArchivePartitions
 from engine.controller.errors import ControllerError
 from engine.controller.tables.topics import READ_REPLICA, Archive
-from engine.controller.tables.versions import COMPACTED_ARCHIVES
 from engine.objectstore.bucket_check import FAULTS
 from engine.tiered.status import LostArchive
 
@@ -40,10 +39,6 @@ class LostArchives:
         """Reset the archives of these TOPIC/PARTITION names, so their leaders upload the local logs. Raises
         `ChangeRefused`.
         """
-        if not self._controller.state.features.has(COMPACTED_ARCHIVES):
-            raise ChangeRefused(
-                400, "some brokers run a release that cannot reset archives: upgrade them first"
-            )
         changes = {f"{lost.topic}/{lost.partition}": change for lost, change in await self._find_lost()}
         for name in names:
             if name not in changes:

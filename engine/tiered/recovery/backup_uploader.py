@@ -18,7 +18,6 @@ from engine.controller.tables.cluster_config import ClusterConfigChanged
 from engine.controller.tables.state import CODEC, ClusterState
 from engine.controller.tables.topics import PartitionsArchived, TopicDeleted
 from engine.controller.tables.users import LoginSecretSet
-from engine.controller.tables.versions import COMPACTED_ARCHIVES
 from engine.coordinator.groups.share.group import ShareGroupState
 from engine.coordinator.partition_runtime import Phase
 from engine.model.topic_config import STORAGE_MODE
@@ -169,7 +168,7 @@ class BackupUploader:
     async def _enable_internal_topic_uploads(self) -> None:
         """Enable tiered storage for the schema and transform topics, unless an operator has configured it for them."""
         controller = self._controller
-        if not controller.leading or not controller.state.features.has(COMPACTED_ARCHIVES):
+        if not controller.leading:
             return
         change = ConfigChange(name="redpanda.remote.write", operation=ConfigOperation.SET, value="true")
         changes = [

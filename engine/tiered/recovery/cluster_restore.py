@@ -21,7 +21,6 @@ from engine.controller.standing import Standing
 from engine.controller.tables.records import Record
 from engine.controller.tables.restore import CONFLICT, RestoreItem
 from engine.controller.tables.state import ClusterState
-from engine.controller.tables.versions import RESTORE_PLANS
 from engine.coordinator.groups.coordinator import GroupCoordinator
 from engine.objectstore.errors import ManifestError, StoreError, TieredError
 from engine.objectstore.store import ObjectStore
@@ -37,7 +36,6 @@ STATUS_TIMEOUT_MS = 5_000
 SOURCE_WAIT_S = 15.0
 """How long a request waits for the bucket to be read: half of the Admin API's timeout."""
 SOURCE_TTL_S = 60.0
-# Earlier releases of rpk match "still being planned".
 STILL_PLANNING = "the restore is still being planned: send the request again"
 LISTED_MAX = 10
 """Maximum number of clusters or conflicts listed in one message."""
@@ -102,8 +100,6 @@ class ClusterRestore:
     async def _start(self, store: ObjectStore, cluster: str | None, operator: str | None) -> RestoreReport:
         controller = self._controller
         await controller.catch_up()
-        if not controller.state.features.has(RESTORE_PLANS):
-            raise ChangeRefused(400, "some brokers run an earlier release: upgrade them before the restore")
         current = controller.state.restore
         if current.plan is not None:
             cluster = cluster or str(current.plan.source)

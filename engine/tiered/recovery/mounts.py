@@ -32,7 +32,6 @@ from engine.controller.tables.mounts import (
     MountedTopic,
 )
 from engine.controller.tables.topics import ArchiveOrigin, TopicMetadata
-from engine.controller.tables.versions import TABLE_DROPS
 from engine.lakehouse.mode import has_table
 from engine.model.topic_properties import TOPIC_PROPERTIES
 from engine.objectstore.errors import StoreError, TieredError
@@ -400,8 +399,7 @@ class MountService:
         remote = topic.origin.remote
         data = await store.get(remote.manifest_key, timeout_s=TIMEOUT_S)
         manifest = TopicManifest.decode(data, remote.manifest_key)
-        if self._controller.state.features.has(TABLE_DROPS):
-            await record_mount(store, remote, topic.topic_id)
+        await record_mount(store, remote, topic.topic_id)
         # A broker that was partitioned from the old cluster before the unmount may still be uploading.
         epochs = await take_over(store, remote, self._owner(topic))
         manifests = await newest_manifests(store, remote, manifest.partitions)

@@ -11,7 +11,6 @@ from engine.controller.decisions.topic_configs import ICEBERG_MODE
 from engine.controller.errors import ControllerError
 from engine.controller.runtime import Controller
 from engine.controller.tables.topics import READ_REPLICA, Archive, ArchiveOrigin
-from engine.controller.tables.versions import OBJECT_STORAGE
 from engine.model.ids import NO_TOPIC_ID
 from engine.model.topic_config import SCHEMA_CHECKS, STORAGE_MODE, TOPIC_PROPERTIES
 from engine.objectstore.errors import BucketUnusable, ObjectMissing, TieredError
@@ -49,12 +48,6 @@ class RemoteTopics:
         requested = dict(topic.configs)
         bucket = requested.get(READ_REPLICA)
         controller = self._controller
-        if not controller.state.features.has(OBJECT_STORAGE):
-            return _refused(
-                topic,
-                ErrorCode.INVALID_CONFIG,
-                "some brokers run a release without tiered storage: upgrade them first",
-            )
         if bucket is not None and any(
             str(requested.get(name, "false")).lower() not in {"false", "unset"}
             for name in READ_REPLICA_CONFLICTS

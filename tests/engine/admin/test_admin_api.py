@@ -100,22 +100,13 @@ def test_shards_are_grouped_by_host(api):
     assert [(each["host"], each["nodes"]) for each in health["hosts"]] == [("box", [1, 3]), ("box", [2])]
 
 
-def test_features_follow_the_active_version(api):
-    for active, state in ((14, "unavailable"), (15, "active")):
-        api.version = active
-        _, response = api.call("GET", "/v1/features")
-        assert (response["cluster_version"], response["original_cluster_version"]) == (active, 14)
-        assert (response["node_earliest_version"], response["node_latest_version"]) == (14, 15)
-        (feature,) = [each for each in response["features"] if each["name"] == "host_shards"]
-        assert feature == {"name": "host_shards", "state": state, "was_active": state == "active"}
-
-
-@pytest.mark.parametrize(("name", "since"), [("role_based_access_control", 17), ("data_transforms", 18)])
-def test_redpanda_feature_names_follow_the_active_version(api, name, since):
-    for active, state in ((since - 1, "unavailable"), (since, "active")):
-        api.version = active
-        features = api.call("GET", "/v1/features")[1]["features"]
-        assert [each["state"] for each in features if each["name"] == name] == [state]
+def test_features_report_the_versions_and_the_names_that_tools_check(api):
+    api.version = 15
+    _, response = api.call("GET", "/v1/features")
+    assert (response["cluster_version"], response["original_cluster_version"]) == (15, 14)
+    assert (response["node_earliest_version"], response["node_latest_version"]) == (14, 15)
+    for name in ("list_edits", "data_transforms", "role_based_access_control"):
+        assert {"name": name, "state": "active", "was_active": True} in response["features"]
 
 
 def test_partition_move_and_leadership_transfer_routes(api):

@@ -113,6 +113,7 @@ def test_unfinished_upgrades(cluster):
     ]
     for node in ALL:
         change(cluster, node, versions=SUPPORTED)
+    cluster.features.version = SUPPORTED.earliest
     assert names(conditions.version_problems(cluster, same, held)) == [("cluster_version_held", "")]
 
 

@@ -12,7 +12,6 @@ from uuid import UUID
 
 import pytest
 
-from engine.controller.tables.versions import CONSUMER_GROUPS, FEATURES, TRANSACTION_EPOCHS
 from engine.kafka.dispatch import ColdApi, DispatchTable
 from engine.kafka.limits import KafkaLimits
 from engine.kafka.permissions import AuthorizationRules
@@ -492,26 +491,14 @@ def test_api_versions(with_engine):
             "streams.version": (0, 1),
             "transaction.version": (0, 2),
         }
-        assert (response.finalized_features_epoch, response.finalized_features) == (0, ())
-        for feature, expected in (
-            (CONSUMER_GROUPS, {"group.version": 1}),
-            (
-                TRANSACTION_EPOCHS,
-                {
-                    "group.version": 1,
-                    "metadata.version": 29,
-                    "share.version": 1,
-                    "streams.version": 1,
-                    "transaction.version": 2,
-                },
-            ),
-        ):
-            active = engine.services.controller.state.features.version = FEATURES[feature]
+        for active in (29, 30):
+            engine.services.controller.state.features.version = active
             response = await client.request(
                 ApiKey.API_VERSIONS, 4, {"client_software_name": "a", "client_software_version": "1"}
             )
             levels = {item.name: item.max_version_level for item in response.finalized_features}
-            assert (response.finalized_features_epoch, levels) == (active, expected)
+            assert levels == {name: highest for name, (_, highest) in features.items()}
+            assert response.finalized_features_epoch == active
         response = await client.request(
             ApiKey.API_VERSIONS, 3, {"client_software_name": "-", "client_software_version": ""}
         )

@@ -1,6 +1,7 @@
 """A session ends with its account or password, however the broker learns of the change."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
@@ -8,8 +9,8 @@ from engine.base.clock import ManualClock
 from engine.controller.decisions.commands import AlterUsers, UserChange
 from engine.controller.decisions.users import decide_users
 from engine.controller.tables import snapshot
-from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.state import CODEC, ClusterState
+from engine.controller.tables.users import CredentialSet
 from engine.proxy.sessions import Sessions
 from engine.wire.api_keys import ApiKey
 from engine.wire.error_codes import ErrorCode
@@ -17,10 +18,12 @@ from tests.engine.kafka.sasl import authenticate, is_served, log_in, require_sas
 from tests.support.clients.scram_client import Scram
 
 
-def cluster_state(version):
+def cluster_state(*, has_account_id=True):
+    """Accounts that were created before cluster version 27 have no ID."""
     state = ClusterState()
-    state.replay(ClusterVersionSet(version=version, original=version))
-    set_password(state, "secret")
+    for record in set_password(ClusterState(), "secret"):
+        is_stripped = isinstance(record, CredentialSet) and not has_account_id
+        state.replay(replace(record, account_id="") if is_stripped else record)
     return state
 
 
@@ -33,15 +36,15 @@ def set_password(state, password):
     return list(records)
 
 
-@pytest.mark.parametrize(("version", "source"), [(26, "log"), (27, "log"), (27, "snapshot")])
+@pytest.mark.parametrize(("has_account_id", "source"), [(False, "log"), (True, "log"), (True, "snapshot")])
 @pytest.mark.parametrize(("is_deleted", "password"), [(False, "secret"), (False, "second"), (True, "third")])
 def test_sessions_end_with_their_account_or_password(
-    with_engine, monkeypatch, version, source, is_deleted, password
+    with_engine, monkeypatch, has_account_id, source, is_deleted, password
 ):
     monkeypatch.setattr("engine.kafka.login.OLD_PASSWORD_S", 0)
 
     async def scenario(engine, connect):
-        leader, follower = cluster_state(version), cluster_state(version)
+        leader, follower = (cluster_state(has_account_id=has_account_id) for _ in range(2))
         logins = require_sasl(engine, lambda: follower.users)
         client = await connect()
         await log_in(client)
@@ -49,7 +52,6 @@ def test_sessions_end_with_their_account_or_password(
         records = set_password(leader, None) if is_deleted else []
         records += set_password(leader, password)
         for record in records if source == "log" else snapshot.parts_of(leader.snapshot(), CODEC):
-            assert CODEC.needs(record) <= version
             follower.replay(CODEC.decode(*CODEC.encode(record)))
         logins.users_changed(list(engine.server.connections))
         await asyncio.sleep(0.01)  # a later timer than the one that closes the connection
@@ -65,7 +67,7 @@ def test_sessions_end_with_their_account_or_password(
 @pytest.mark.parametrize("is_deleted", [False, True])
 def test_exchange_that_began_with_the_old_password_fails(with_engine, is_deleted):
     async def scenario(engine, connect):
-        state = cluster_state(27)
+        state = cluster_state()
         require_sasl(engine, lambda: state.users)
         client, exchange = await connect(), Scram("SCRAM-SHA-256", "alice", "secret", "nonce")
         await client.request(ApiKey.SASL_HANDSHAKE, 1, {"mechanism": "SCRAM-SHA-256"})

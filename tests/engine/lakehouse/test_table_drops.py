@@ -21,38 +21,26 @@ from tests.support.virtual_time import run_virtually
 class Deletion:
     """The controller leader, just after the deletion of a topic whose table it wrote."""
 
-    def __init__(self, version=27, **properties):
-        self.state = state = single_broker_cluster(version)
+    def __init__(self, **properties):
+        self.state = state = single_broker_cluster(29)
         state.replay(ClusterConfigChanged(version=1, upserts={"iceberg_enabled": True}, removes=()))
         new = NewTopic(name="t", topic_id=UUID(int=7), configs=(("redpanda.iceberg.mode", "key_value"),))
         execute_and_verify(state, CreateTopics(topics=(new,)))
         state.replay(ClusterConfigChanged(version=2, upserts=properties, removes=()))
-        topic = state.topics.by_name["t"]
         execute_and_verify(state, DeleteTopics(targets=("t",)))
         self.controller = Mock(state=state, leading=True, node_id=0, brokers=[0], freshness=AsyncMock())
         self.controller.execute = AsyncMock(side_effect=lambda command: execute_and_verify(state, command))
         self.request = AsyncMock()
         self.dropper = TableDropper(self.controller, Mock())
-        self.dropper.topic_deleted(topic)
 
     async def step(self):
         for drop in self.dropper.due():
             await self.dropper.drop(drop, lambda: nullcontext(Mock(send_request=self.request)))
 
 
-@pytest.mark.parametrize("version", [26, 27])
 @pytest.mark.parametrize("switch", ["iceberg_delete", "iceberg_enabled"])
-def test_a_table_that_is_to_be_kept_has_no_drop(version, switch):
-    assert not Deletion(version, **{switch: False}).dropper.pending_names()
-
-
-async def test_an_older_cluster_records_nothing_and_tries_once():
-    deletion = Deletion(26)
-    assert not deletion.state.table_drops.by_id
-    deletion.request.side_effect = TableError("down")
-    await deletion.step()
-    assert deletion.request.call_count == 1
-    assert not deletion.dropper.pending_names()
+def test_a_table_that_is_to_be_kept_has_no_drop(switch):
+    assert not Deletion(**{switch: False}).dropper.pending_names()
 
 
 async def test_a_denied_drop_is_reported_and_does_not_block_a_successor():

@@ -122,7 +122,7 @@ def test_rejected_start_writes_nothing(stopped, name):
 
 
 def test_a_cluster_at_a_newer_version_is_refused_and_nothing_is_touched(stopped):
-    stopped.arguments = ("--cluster-versions=14",)
+    stopped.arguments = (f"--cluster-versions={SUPPORTED.earliest}",)
     assert "this broker's release is too old" in failed_start(stopped)
     stopped.arguments = ()
     stopped.start()

@@ -1,22 +1,16 @@
 """A mixed-version cluster, in which one broker advertises an older cluster version."""
 
 import pytest
-from confluent_kafka import KafkaException, Producer
 
-from engine.controller.tables.versions import BASELINE, SUPPORTED
+from engine.controller.tables.versions import SUPPORTED
 from tests.chaos.history import Load, check_load
 from tests.support.brokers.cluster import ClusterProcesses, create_topic
 from tests.support.waiting import wait_until
 
 pytestmark = pytest.mark.integration
 
-OLD = ("--cluster-versions=14",)
-
-
-def begin_transactions(cluster):
-    """Initialize transactions, as a producer's first call does."""
-    settings = {"bootstrap.servers": cluster.bootstrap, "transactional.id": "upgrade", "log_level": 0}
-    Producer(settings).init_transactions(60)
+PREVIOUS = SUPPORTED.earliest
+OLD = (f"--cluster-versions={PREVIOUS}",)
 
 
 def versions(cluster, at=0):
@@ -31,19 +25,15 @@ def test_the_next_version_is_active_once_the_last_broker_is_upgraded(tmp_path):
         last.arguments = OLD
         cluster.start()
         cluster.wait_healthy(brokers=3)
-        assert versions(cluster) == (BASELINE, SUPPORTED.latest)
-        assert versions(cluster, 2) == (BASELINE, BASELINE)
-        states = {each["name"]: each["state"] for each in cluster.admin("/v1/features")["features"]}
-        assert states["host_shards"] == "unavailable"
-        with pytest.raises(KafkaException, match=r"transactions need cluster version \d+"):
-            begin_transactions(cluster)
+        assert versions(cluster) == (PREVIOUS, SUPPORTED.latest)
+        assert versions(cluster, 2) == (PREVIOUS, PREVIOUS)
 
         # A downgrade is safe until all brokers are upgraded.
         first = cluster.brokers[0]
         first.stop()
         first.arguments = OLD
         first.start()
-        assert versions(cluster) == (BASELINE, BASELINE)
+        assert versions(cluster) == (PREVIOUS, PREVIOUS)
 
         for broker in (first, last):
             broker.stop()
@@ -51,17 +41,15 @@ def test_the_next_version_is_active_once_the_last_broker_is_upgraded(tmp_path):
             broker.start()
         for at in range(3):
             wait_until(lambda at=at: versions(cluster, at) == (SUPPORTED.latest, SUPPORTED.latest))
-        begin_transactions(cluster)
         features = cluster.admin("/v1/features")
-        assert features["original_cluster_version"] == BASELINE
-        assert {each["name"]: each["state"] for each in features["features"]}["host_shards"] == "active"
+        assert features["original_cluster_version"] == PREVIOUS
 
         last.stop()
         last.arguments = OLD
         last.spawn()
         assert last.process.wait(60) == 1
         (line,) = [each for each in last.log_tail(100).splitlines() if each.startswith("redpanda: ")]
-        assert "this broker's release is too old: it supports cluster version 14 only" in line
+        assert f"this broker's release is too old: it supports cluster version {PREVIOUS} only" in line
         assert f"the cluster is at {SUPPORTED.latest}" in line
     finally:
         cluster.stop()
@@ -70,16 +58,15 @@ def test_the_next_version_is_active_once_the_last_broker_is_upgraded(tmp_path):
 @pytest.mark.timeout(240)
 def test_hosts_with_two_shards_are_upgraded_under_load(tmp_path):
     cluster = ClusterProcesses(tmp_path, shards=2)
-    previous = SUPPORTED.latest - 1
     for host in cluster.brokers:
-        host.arguments += (f"--cluster-versions={BASELINE}-{previous}",)
+        host.arguments += OLD
     try:
         cluster.start()
         create_topic(cluster, "load", 6, {})
         with Load(cluster.bootstrap, "load", 6) as load:
             for at, host in enumerate(cluster.brokers):
                 load.wait_for_progress(100)
-                assert versions(cluster, at) == (previous, previous)
+                assert versions(cluster, at) == (PREVIOUS, PREVIOUS)
                 assert host.stop() == 0
                 host.arguments = host.arguments[:-1]
                 host.start()

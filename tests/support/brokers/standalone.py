@@ -8,7 +8,6 @@ NO_METADATA = ClusterTopics(
     is_known=lambda _topic, _index: False,
     is_disabled=lambda _topic, _index: False,
     name_of=lambda _topic_id: None,
-    has_trim_marks=lambda: True,
 )
 
 

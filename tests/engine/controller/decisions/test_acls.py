@@ -5,7 +5,6 @@ import pytest
 from engine.controller.decisions.commands import CreateAcls, DeleteAcls, SetClusterConfig, UserChange
 from engine.controller.decisions.lockout import missing_superuser_warning
 from engine.controller.tables.state import ClusterState
-from engine.controller.tables.versions import BASELINE
 from engine.security.acls import AclFilter, RegistryResource
 from engine.wire.error_codes import ErrorCode
 from tests.engine.controller.helpers import acl, alter_users, execute, scram_credential, single_broker_cluster
@@ -57,10 +56,9 @@ def test_invalid_acls_are_rejected(state, fields):
     assert not state.acls.index.acls
 
 
-def test_address_ranges_need_cluster_version_24():
+def test_address_ranges_are_stored_as_given():
     command = CreateAcls(acls=(acl(host="10.0.0.1/8"), acl(host="2001:db8::/32")))
-    assert "upgrade all brokers" in execute(single_broker_cluster(23), command).refusal
-    assert [record.acl for record in execute(single_broker_cluster(24), command).records] == list(
+    assert [record.acl for record in execute(single_broker_cluster(29), command).records] == list(
         command.acls
     )
 
@@ -74,11 +72,6 @@ def test_delete_limits_filters_without_a_resource_name_only(state):
     gone = execute(state, DeleteAcls(filters=filters))
     assert [outcome.acls for outcome in gone.acls] == [(binding,) for binding in acls]
     assert not state.acls.index.acls
-
-
-def test_acls_are_rejected_at_an_older_cluster_version():
-    decision = execute(single_broker_cluster(BASELINE), CreateAcls(acls=(acl(),)))
-    assert "upgrade all brokers" in decision.refusal
 
 
 def configure(state, removes=(), **upserts):
@@ -117,10 +110,9 @@ def test_both_of_the_last_superusers_are_not_deleted_at_once(state):
     }
 
 
-def test_registry_acls_are_version_gated_and_not_matched_by_kafka_filters():
+def test_registry_acls_are_not_matched_by_kafka_filters():
     creation = CreateAcls(acls=(acl(resource_type=RegistryResource.SUBJECT),))
-    assert "cluster version 22" in execute(single_broker_cluster(21), creation).refusal
-    state = single_broker_cluster(22)
+    state = single_broker_cluster(29)
     assert execute(state, creation).records
     assert not execute(state, DeleteAcls(filters=(AclFilter(), AclFilter(resource_name="orders")))).records
     assert execute(state, DeleteAcls(filters=(AclFilter(resource_type=RegistryResource.SUBJECT),))).records

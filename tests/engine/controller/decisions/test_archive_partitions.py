@@ -31,9 +31,9 @@ from tests.engine.controller.helpers import execute_and_verify
 TOPIC = UUID(int=77)
 
 
-def cluster(brokers, version=SUPPORTED.latest):
+def cluster(brokers):
     state = brokers(2)
-    state.replay(ClusterVersionSet(version=version, original=version))
+    state.replay(ClusterVersionSet(version=SUPPORTED.latest, original=SUPPORTED.latest))
     execute_and_verify(
         state, CreateTopics(topics=(NewTopic(name="t", topic_id=TOPIC, assignments=((0, (0,)), (1, (0,)))),))
     )
@@ -222,19 +222,3 @@ def test_restored_compacted_topic_downloads_its_archived_records(brokers):
             (partition.first_offset, partition.returned_end, partition.leader_epoch)
             for partition in partitions
         ] == expected
-
-
-def test_compacted_tiered_topics_are_rejected_at_an_older_cluster_version(brokers):
-    state = cluster(brokers, version=20)
-    execute_and_verify(state, SetClusterConfig(upserts={"cloud_storage_enabled": True}))
-    configs = (("redpanda.remote.write", "true"), ("cleanup.policy", "compact"))
-    topic = NewTopic(name="a", topic_id=UUID(int=3), assignments=((0, (0,)),), configs=configs)
-    refused = execute_and_verify(state, CreateTopics(topics=(topic,))).topics[0]
-    assert "cannot have compacted topics in object storage" in refused.message
-    topics = state.topics
-    compact = SetClusterConfig(upserts={"log_cleanup_policy": "compact"}, removes=())
-    topics.by_name["t"] = replace(topics.by_name["t"], configs={"redpanda.remote.write": "true"})
-    assert "set cleanup.policy=delete on t first" in decide(state, compact, Limits()).refusal
-    own = {"redpanda.remote.write": "true", "cleanup.policy": "delete"}
-    topics.by_name["t"] = replace(topics.by_name["t"], configs=own)
-    assert decide(state, compact, Limits()).refusal is None

@@ -81,14 +81,6 @@ def test_disabled_partition_is_not_moved(brokers):
     assert plan.stuck == (("t", 0),)
 
 
-def test_disable_and_recovery_are_rejected_at_an_older_cluster_version(brokers):
-    state = with_topic(brokers, 3, [(0, 1, 2)])
-    state.replay(ClusterVersionSet(version=BASELINE, original=BASELINE))
-    assert "upgrade all brokers first" in disable(state, 0).refusal
-    command = ForceRecovery(partitions=(("t", 0),), terms=(1,), dead=(0, 1), alive=(2,))
-    assert "upgrade all brokers first" in execute_and_verify(state, command).refusal
-
-
 # ---- unsafe recovery
 
 

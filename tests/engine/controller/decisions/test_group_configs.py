@@ -12,7 +12,7 @@ from engine.controller.decisions.decide import decide
 from engine.controller.decisions.limits import Limits
 from engine.controller.tables.features import ClusterVersionSet
 from engine.controller.tables.state import ClusterState
-from engine.controller.tables.versions import BASELINE, FEATURES, GROUP_CONFIGS, SUPPORTED
+from engine.controller.tables.versions import SUPPORTED
 from engine.wire.error_codes import ErrorCode
 
 SESSION, INTERVAL = "consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"
@@ -72,12 +72,6 @@ def test_group_config_changes_are_atomic(state):
 def test_invalid_group_config_changes_are_rejected(state, group_id, change, error):
     assert alter(state, group_id, change) is error
     assert state.group_configs.by_group == {}
-
-
-def test_group_configs_are_rejected_at_an_older_cluster_version():
-    state = ClusterState()
-    state.replay(ClusterVersionSet(version=FEATURES[GROUP_CONFIGS] - 1, original=BASELINE))
-    assert "upgrade all brokers first" in alter(state, "g", (SESSION, SET, "60000"))
 
 
 def test_streams_configs_without_effect_are_stored(state):

@@ -228,25 +228,6 @@ def test_node_id_of_a_late_bootstrap_broker_is_reserved():
     assert register(8).node_id == 4
 
 
-def test_leaders_leave_a_full_broker_where_another_can_lead(brokers):
-    state = with_topic(brokers, 3, partitions=3)
-    partitions = state.topics.by_name["t"].partitions
-    leaders = {partition.log_id: partition.replicas[0] for partition in partitions}
-    in_sync = {partition.log_id: partition.replicas for partition in partitions}
-    full = partitions[0].replicas[0]
-    plan = plan_leaders(state, leaders, {0, 1, 2}, in_sync, at_most=9, full={full}, only_full=True)
-    assert {move.log_id for move in plan} == {
-        partition.log_id for partition in partitions if leaders[partition.log_id] == full
-    }
-    assert plan
-    assert full not in {move.target for move in plan}
-    assert plan_leaders(state, leaders, {0, 1, 2}, in_sync, at_most=9, full={0, 1, 2}) == []
-    moved = leaders | {move.log_id: move.target for move in plan}
-    assert plan_leaders(state, moved, {0, 1, 2}, in_sync, at_most=9, full={full}) == [], "they stay away"
-    back = plan_leaders(state, moved, {0, 1, 2}, in_sync, at_most=9)
-    assert {move.target for move in back} == {full}
-
-
 def test_leaders_go_to_the_racks_their_topic_prefers(brokers):
     state = with_topic(brokers, 3, partitions=3)
     for node, broker in state.brokers.by_id.items():

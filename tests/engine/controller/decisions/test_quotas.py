@@ -6,9 +6,8 @@ from engine.controller.command_codec import decode_command, encode_command
 from engine.controller.decisions import quotas
 from engine.controller.decisions.commands import AlterQuotas, QuotaChange
 from engine.controller.tables.state import ClusterState
-from engine.controller.tables.versions import BASELINE
 from engine.wire.error_codes import ErrorCode
-from tests.engine.controller.helpers import execute, single_broker_cluster
+from tests.engine.controller.helpers import execute
 
 ALICE = (("user", "alice"),)
 OK, BAD = ErrorCode.NONE, ErrorCode.INVALID_REQUEST
@@ -106,10 +105,3 @@ def test_entity_count_and_name_length_are_limited(state, monkeypatch):
     assert [outcome.error for outcome in decision.quotas] == [OK, OK]
     (outcome,) = alter(state, change((("client-id", "x" * 256),), producer_byte_rate=1.0)).quotas
     assert "at most 255 characters" in outcome.message
-
-
-def test_quotas_are_rejected_at_an_older_cluster_version():
-    assert (
-        "upgrade all brokers"
-        in alter(single_broker_cluster(BASELINE), change(ALICE, producer_byte_rate=1.0)).refusal
-    )

@@ -39,9 +39,9 @@ GERMANY = {0, 1, 2, 3}
 TOPIC_ID = UUID(int=7)
 
 
-def cluster(version=SUPPORTED.latest):
+def cluster():
     state = with_brokers(len(RACKS))
-    state.replay(ClusterVersionSet(version=version, original=version))
+    state.replay(ClusterVersionSet(version=SUPPORTED.latest, original=SUPPORTED.latest))
     for broker, rack in zip(list(state.brokers.by_id.values()), RACKS, strict=True):
         state.replay(BrokerRegistered(broker=replace(broker, rack=rack)))
     return state
@@ -200,8 +200,7 @@ def test_unsafe_recovery_stays_in_the_racks():
     assert holders(state) == {2, 3}
 
 
-def test_internal_topics_and_older_brokers_refuse_the_config():
+def test_internal_topics_refuse_the_config():
     state = cluster()
     create(state, None, name=CONSUMER_OFFSETS, partitions=1, replication_factor=1)
     assert "internal topics" in alter(state, {"placement.racks": "nyc"}, CONSUMER_OFFSETS).message
-    assert "upgrade them first" in create(cluster(version=21)).message

@@ -39,7 +39,7 @@ def run(state, command, records=slice(None)):
     return decision
 
 
-def cluster(version=SUPPORTED.latest):
+def cluster():
     state = ClusterState()
     register = RegisterBroker(
         host_uuid=UUID(int=1),
@@ -49,7 +49,7 @@ def cluster(version=SUPPORTED.latest):
         endpoints=(),
         cluster_uuid=UUID(int=2),
         versions=SUPPORTED,
-        founding_version=version,
+        founding_version=SUPPORTED.latest,
     )
     run(state, register)
     return state
@@ -96,7 +96,3 @@ def test_a_topic_created_while_planning_refuses_the_plan():
     state = cluster()
     create(state, "t3", UUID(int=7))
     assert "topic t3 was created" in run(state, BEGIN).refusal
-
-
-def test_no_plan_is_stored_before_all_brokers_can_read_it():
-    assert "needs cluster version 22" in run(cluster(21), BEGIN).refusal

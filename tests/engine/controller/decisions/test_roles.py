@@ -3,7 +3,7 @@
 from engine.controller.decisions.commands import ChangeRole, CreateAcls, CreateRole, DeleteRole
 from engine.controller.tables.state import CODEC, ClusterState
 from engine.wire.error_codes import ErrorCode
-from tests.engine.controller.helpers import acl, execute, single_broker_cluster
+from tests.engine.controller.helpers import acl, execute
 
 OK, BAD = ErrorCode.NONE, ErrorCode.INVALID_REQUEST
 UNKNOWN, EXISTS = ErrorCode.RESOURCE_NOT_FOUND, ErrorCode.DUPLICATE_RESOURCE
@@ -49,12 +49,3 @@ def test_role_is_created_changed_and_deleted(state):
     assert state.roles.of("User:a") == {"RedpandaRole:new"}
     assert state.roles.of("User:b") == frozenset()
     assert outcome(state, DeleteRole(role="ops")).error is UNKNOWN
-
-
-def test_roles_are_rejected_at_an_older_cluster_version():
-    state = single_broker_cluster(16)
-    for command in (CreateRole(role="ops"), CreateAcls(acls=(acl(principal="RedpandaRole:ops"),))):
-        decision = execute(state, command)
-        assert "needs cluster version 17" in decision.refusal
-        assert not decision.records
-    assert execute(state, CreateAcls(acls=(acl(),))).refusal is None

@@ -304,22 +304,21 @@ def test_a_config_sync_keeps_the_replicas(brokers):
 
 
 @pytest.mark.parametrize(
-    "config", [("compression.zstd.level", "6"), ("flush.ms", "0"), ("retention.bytes", "-2")]
+    "config", [("redpanda.schema.registry.context", ".shop"), ("message.timestamp.difference.max.ms", "5")]
 )
-def test_configs_that_the_previous_release_cannot_parse_wait_for_the_upgrade(brokers, config):
+def test_configs_that_the_previous_release_ignores_wait_for_the_upgrade(brokers, config):
     state = brokers()
-    state.replay(ClusterVersionSet(version=21, original=21))
+    state.replay(ClusterVersionSet(version=29, original=29))
     assert "upgrade them first" in create(state, configs=(config,)).message
     create(state)
     assert "upgrade them first" in alter(state, (config[0], 0, config[1])).message
-    state.replay(ClusterVersionSet(version=22, original=21))
+    state.replay(ClusterVersionSet(version=30, original=29))
     assert alter(state, (config[0], 0, config[1])).ok
     assert state.topics.by_name["t"].configs == dict([config])
 
 
 def test_disabling_tiered_storage_does_not_promise_a_deletion(brokers):
     state = brokers()
-    state.replay(ClusterVersionSet(version=22, original=22))
     create(state)
     state.replay(TopicConfigsSet(topic_id=ID, configs={"remote.storage.enable": "true"}))
     disable = ("remote.storage.enable", 0, "false")

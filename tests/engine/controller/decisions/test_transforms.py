@@ -20,7 +20,7 @@ from engine.controller.tables.state import CODEC, ClusterState
 from engine.controller.tables.topics import READ_REPLICA, TopicConfigsSet
 from engine.controller.tables.transforms import FROM_START, CodePlace, Transform
 from engine.wire.error_codes import ErrorCode
-from tests.engine.controller.helpers import execute, single_broker_cluster
+from tests.engine.controller.helpers import execute
 
 MASK = Transform(
     name="mask",
@@ -169,17 +169,6 @@ def test_transform_count_is_limited_by_the_memory_reservation(topics):
             topics.replay(record)
     refused = decide(topics, DeployTransform(transform=MASK), limits).refusal
     assert "limit of transforms has been reached (2)" in refused
-
-
-def test_transforms_are_rejected_at_an_older_cluster_version():
-    state = single_broker_cluster(17)
-    execute(
-        state,
-        CreateTopics(
-            topics=tuple(NewTopic(name=name, topic_id=UUID(int=len(name))) for name in ("users", "clean"))
-        ),
-    )
-    assert "cluster version 18" in deploy(state)
 
 
 def test_a_read_replica_is_not_transformed(topics):

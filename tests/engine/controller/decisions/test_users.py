@@ -2,9 +2,8 @@
 
 from engine.controller.decisions.commands import AlterUsers, ChangeRole, SetClusterConfig, UserChange
 from engine.controller.tables.state import CODEC, ClusterState
-from engine.controller.tables.versions import BASELINE
 from engine.wire.error_codes import ErrorCode
-from tests.engine.controller.helpers import alter_users, execute, scram_credential, single_broker_cluster
+from tests.engine.controller.helpers import alter_users, execute, scram_credential
 
 OK = ErrorCode.NONE
 
@@ -24,15 +23,6 @@ def test_first_user_sets_the_login_secret(state):
     for record in state.snapshot():
         copy.replay(CODEC.decode(*CODEC.encode(record)))
     assert copy == state
-
-
-def test_users_are_rejected_at_an_older_cluster_version():
-    state = single_broker_cluster(BASELINE)
-    decision = execute(
-        state, AlterUsers(changes=(UserChange(user="a", credential=scram_credential()),), secret=b"x")
-    )
-    assert "needs cluster version 16" in decision.refusal
-    assert not decision.records
 
 
 def test_rejected_change_does_not_affect_other_users(state):

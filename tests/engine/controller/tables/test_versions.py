@@ -1,4 +1,4 @@
-"""Cluster versions: which brokers may join, when the next version is activated, and which records it gates."""
+"""Cluster versions: which brokers may join, and when a version is activated."""
 
 from dataclasses import replace
 from uuid import UUID
@@ -16,13 +16,13 @@ from engine.controller.tables.state import CODEC, ClusterState
 from engine.controller.tables.versions import (
     BASELINE,
     BASELINE_ONLY,
-    FEATURES,
     SUPPORTED,
     VersionRange,
     common_version,
     join_error,
     next_version,
 )
+from tests.compatibility.cluster_versions import FORMATS
 from tests.engine.controller.helpers import execute
 
 OLD, NEW = BASELINE_ONLY, VersionRange(earliest=BASELINE, latest=BASELINE + 1)
@@ -42,9 +42,18 @@ def cluster_of(*versions, founding_version=BASELINE):
     return state
 
 
-def test_this_release_supports_the_baseline_and_every_feature():
-    assert SUPPORTED.earliest == BASELINE
-    assert all(SUPPORTED.earliest <= version <= SUPPORTED.latest for version in FEATURES.values())
+def test_this_release_runs_beside_the_previous_one():
+    assert SUPPORTED.earliest <= max(FORMATS) <= SUPPORTED.latest
+
+
+@pytest.mark.parametrize("stored", range(BASELINE, SUPPORTED.earliest))
+def test_the_first_registration_activates_the_earliest_supported_version(stored):
+    old = VersionRange(earliest=BASELINE, latest=stored)
+    state = cluster_of(old, old, old, founding_version=stored)
+    execute(state, SetClusterConfig(upserts={"features_auto_enable": False}))
+    assert execute(state, registration(0, SUPPORTED, stored)).refusal is None
+    assert (state.features.version, state.features.original_version) == (SUPPORTED.earliest, stored)
+    assert "too old" in execute(state, registration(1, old)).refusal
 
 
 def test_cluster_starts_at_the_common_version_of_its_bootstrap_brokers():
@@ -76,7 +85,7 @@ def test_a_broker_that_is_too_old_is_refused_with_one_line():
         refusal = execute(state, registration(at, OLD)).refusal
         assert refusal.startswith("this broker's release is too old: it supports cluster version 14 only")
         assert "\n" not in refusal
-    far = VersionRange(earliest=BASELINE + 5, latest=BASELINE + 6)
+    far = VersionRange(earliest=SUPPORTED.latest + 1, latest=SUPPORTED.latest + 2)
     assert "too new" in execute(state, registration(1, far)).refusal
 
 
@@ -94,17 +103,6 @@ def test_single_broker_upgrades_at_registration_unless_auto_enable_is_off():
     execute(state, SetClusterConfig(removes=("features_auto_enable",)))
     execute(state, registration(0, NEW, BASELINE + 1))
     assert (state.features.version, state.features.original_version) == (BASELINE + 1, BASELINE)
-
-
-def test_records_of_an_inactive_version_are_not_written():
-    place = ShardPlace(index=1, host_id=UUID(int=5))
-    state = cluster_of(NEW, OLD)
-    decision = execute(state, registration(2, NEW, place=place))
-    assert "needs cluster version 15, and the cluster is at 14" in decision.refusal
-    assert not decision.records
-    execute(state, registration(1, NEW))
-    execute(state, SetClusterVersion(version=FEATURES["host_shards"]))
-    assert execute(state, registration(2, NEW, place=place)).refusal is None
 
 
 def test_bootstrap_broker_may_be_a_shard():

@@ -9,8 +9,6 @@ import pytest
 from engine.base.clock import SystemClock
 from engine.controller.leaders import NO_LEADER, Leader
 from engine.controller.standing import Standing
-from engine.controller.tables.features import Features
-from engine.controller.tables.versions import FEATURES, STATIC_STREAMS_MEMBERS
 from engine.coordinator.groups.config import GroupConfig
 from engine.coordinator.groups.coordinator import GroupCoordinator
 from engine.coordinator.known_topics import ControllerTopics
@@ -535,10 +533,8 @@ def test_loading_coordinator_returns_load_in_progress():
     run(scenario)
 
 
-def test_static_streams_members_require_their_cluster_version():
+def test_a_static_streams_member_joins():
     async def scenario(world):
-        features = Features(version=FEATURES[STATIC_STREAMS_MEMBERS] - 1)
-        world.controller.state = SimpleNamespace(features=features)
         join = {
             "group_id": "g",
             "member_id": "m",
@@ -548,10 +544,6 @@ def test_static_streams_members_require_their_cluster_version():
             "topology": {"subtopologies": [{"subtopology_id": "0", "source_topics": ["t"]}]},
             "active_tasks": (),
         }
-        rejected = await world.request(streams_group_heartbeat, 1, **join)
-        assert rejected.error_code == ErrorCode.INVALID_REQUEST
-        assert "upgrade all brokers" in rejected.error_message
-        features.version += 1
         joined = await world.request(streams_group_heartbeat, 1, **join)
         assert [tasks.partitions for tasks in joined.active_tasks] == [(0, 1)]
 

@@ -45,7 +45,7 @@ def test_every_config_that_can_be_added_to_a_topic_is_described(world):
     world(scenario)
 
 
-@pytest.mark.parametrize("version", [21, 24])
+@pytest.mark.parametrize("version", [29, 30])
 def test_described_configs_can_be_set_without_changing_anything(world, version):
     async def scenario(w):
         w.controller.state.features.version = version
@@ -100,15 +100,11 @@ def test_replacing_all_configs_keeps_those_of_the_creation(world):
     world(scenario)
 
 
-def test_min_insync_replicas_has_a_cluster_default_from_version_24(world):
+def test_min_insync_replicas_has_a_cluster_default(world):
     async def scenario(w):
         name = "min.insync.replicas"
         await w.create("a")
         assert (await describe(w, BROKER, "0"))[name] == "1"
-        w.controller.state.features.version = 23
-        code, message = await set_configs(w, BROKER, "", {name: "3"})
-        assert (code, "upgrade them first" in message) == (42, True)
-        w.controller.state.features.version = 24
         assert await set_configs(w, BROKER, "", {name: "3"}) == (0, None)
         assert (await describe(w, BROKER, "0"))[name] == (await describe(w, TOPIC, "a"))[name] == "3"
         assert w.partitions.get("a", 0).config.min_insync_replicas == 3

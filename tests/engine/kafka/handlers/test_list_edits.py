@@ -5,9 +5,8 @@ import asyncio
 import pytest
 
 from engine.config.list_edits import ListEdit
-from engine.controller.decisions.commands import ConfigChange, SetClusterConfig, TopicConfigChanges
+from engine.controller.decisions.commands import ConfigChange, TopicConfigChanges
 from engine.controller.errors import CommandRefused
-from engine.controller.submissions import collect_submissions
 from engine.kafka.broker_defaults import alter_brokers
 from engine.wire.error_codes import ErrorCode
 
@@ -64,19 +63,5 @@ def test_an_edit_with_an_invalid_result_is_refused(world, edit):
     async def scenario(w):
         with pytest.raises(CommandRefused, match=edit.name):
             await w.controller.set_cluster_config({}, edits=[edit])
-
-    world(scenario)
-
-
-def test_before_version_24_only_changed_lists_are_sent_and_as_a_whole(world):
-    async def scenario(w):
-        w.controller.state.features.version = 23
-        with collect_submissions() as submissions:
-            await alter_concurrently(w, "0", (THROTTLE, "1000"))
-            await alter_concurrently(w, "0", (CONNECTIONS, None))
-        assert [each.command for each in submissions] == [
-            SetClusterConfig(upserts={OVERRIDES: ["0:raft_learner_recovery_rate=1000"]}),
-            SetClusterConfig(),
-        ]
 
     world(scenario)

@@ -101,7 +101,7 @@ class Broker:
 
         self.coordinator = GroupCoordinator(
             topic=ReplicatedTopic(CONSUMER_OFFSETS, controller, partitions, local.clock),
-            config=group_config(local.cluster_config, may_migrate=True),
+            config=group_config(local.cluster_config),
             clock=local.clock,
             known_topics=known_topics,
             topics=ControllerTopics(controller),
