@@ -11,7 +11,7 @@ is still read: after a full stop, the first registration activates `SUPPORTED.ea
 
 | version | introduces |
 |---|---|
-| 30 | `origin` and `copy` in checkpoints, `end` in metadata comparisons, `keeps_archives` in forced replicas, `mode_defaults.json` and the property admin_api_anonymous_metrics, which earlier releases ignore; `LOG_ORIGINS`, which they reject |
+| 30 | `origin`, `more_origins` and `copy` in checkpoints, the link `origin`, `epochs` in transforms' offsets, `group` in conditions, `end` in metadata comparisons, `keeps_archives` in forced replicas, `mode_defaults.json` and the property admin_api_anonymous_metrics, which earlier releases ignore; `LOG_ORIGINS`, which they reject |
 | 30 | brokers that apply the topic configs redpanda.schema.registry.context and message.timestamp.difference.max.ms |
 """
 

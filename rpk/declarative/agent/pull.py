@@ -74,9 +74,8 @@ def _source(settings: AgentSettings, name: str, data: bytes, inputs: Inputs) -> 
     source = Source(document, inputs)
     for kind in KINDS:
         if not settings.file.allow.prune and kind not in settings.file.allow.kinds:
-            source.desired.prefixes[
-                kind
-            ] = ()  # an export has them for every kind, and they have no effect here
+            # An export has prefixes for every kind, which have no effect here.
+            source.desired.prefixes[kind] = ()
         if source.desired.concerns(kind) and kind not in settings.file.allow.kinds:
             hint = "add them to allow.kinds on the agent's host"
             raise source.error(Refusal(kind, None, f"the agent may not change {kind}", hint))
