@@ -47,6 +47,8 @@ def test_cached_partitions_do_not_wait_for_the_disk(with_engine, disk, size):
         assert [(each.error_code, len(values(each))) for each in result.values()] == [(0, 0), (0, 3)]
         disk.ready.set()
         assert len(values((await fetch_from(client, (0,)))[0])) == 3
+        # A load that finds its pages evicted again takes the page cache for unobservable.
+        await until(lambda: not log.context.files.readers.running, "the loads have ended")
         disk.evict_log(log)
         assert len(values((await fetch_from(client, (0,)))[0])) == 3, "max_wait_ms=0 still waits for the disk"
 
