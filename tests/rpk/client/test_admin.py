@@ -217,8 +217,7 @@ def test_unexpected_response_format_is_an_error(server):
 
 
 def test_disallowed_host_error_suggests_http_allowed_hosts(server):
-    refusal = b'{"message": "add the name to the cluster property http_allowed_hosts", "code": 403}'
-    server.responses = {"/v1/x": (403, refusal)}
+    server.fails_first, server.reason = [403], "HOST_NOT_ALLOWED"
     with client(server.address) as admin, pytest.raises(ConfigError) as caught:
         admin.get("/v1/x")
     assert caught.value.name == "HOST_NOT_ALLOWED"
