@@ -11,7 +11,6 @@ from rpk.client.records.batch_source import BatchSource
 from rpk.client.records.cluster import Cluster
 from rpk.client.records.consumer import RecordConsumer
 from rpk.client.records.leader_epochs import NO_EPOCH
-from rpk.client.records.leader_epochs import Position as StartPosition
 from rpk.client.records.librdkafka import ConsumerOptions
 from rpk.client.records.source import Record, Source
 from rpk.config.run import Run
@@ -255,10 +254,6 @@ class Reader:
         leaders = {each.index: each.leader for each in topic.partitions if only in (None, each.index)}
         if not leaders:
             raise NotFound(f"topic {topic.name} has no partition {only}")
-        if isinstance(self._source, RecordConsumer):
-            # librdkafka connects to a leader only for an assignment. Let it do so while the offsets are listed.
-            by_leader = {leader: index for index, leader in leaders.items() if leader >= 0}
-            self._source.add({(topic.name, index): StartPosition(LATEST) for index in by_leader.values()})
         return leaders
 
     def _resolve(self, partitions: Iterable[int]) -> dict[int, range]:

@@ -14,6 +14,7 @@ from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerialize
 from confluent_kafka.serialization import MessageField, SerializationContext
 
 from rpk.client.kafka.client import KafkaClient
+from rpk.client.records.consumer import library_starts
 from rpk.config.run import Run
 from rpk.console.api import records as records_api
 from rpk.console.api.records import ExportParams, SearchParams, TailParams, export, search, tail
@@ -262,6 +263,17 @@ def test_a_resumed_tail_misses_nothing_and_a_fast_one_counts_what_it_skips(conso
 def call(environment):
     """A `Call` for running console operations in-process."""
     return Call(Run(environment=environment), ())
+
+
+def test_a_search_assigns_only_numeric_offsets(call, numbers, monkeypatch):
+    """librdkafka can apply the result of an earlier lookup of the end to the next assignment, which skips records."""
+    assigned = []
+    monkeypatch.setattr(
+        "rpk.client.records.consumer.library_starts",
+        lambda starts: assigned.extend(starts.values()) or library_starts(starts),
+    )
+    list(search(call, SearchParams(numbers)))
+    assert min(each.offset for each in assigned) >= 0
 
 
 def test_a_tail_notices_a_deleted_topic_and_reads_its_successor_from_the_start(
