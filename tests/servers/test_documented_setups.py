@@ -276,7 +276,7 @@ def routes():
     """Return the method and path of every route, by port."""
     admin = []
     for endpoint in endpoints():
-        paths = [endpoint.path, *endpoint.aliases]
+        paths = [endpoint.path]
         if endpoint.dry_run:
             paths += [DRY_RUN_PREFIX + path.removeprefix("/v1/") for path in paths]
         admin += [(endpoint.method, path) for path in paths]

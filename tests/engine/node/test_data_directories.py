@@ -95,7 +95,7 @@ def test_a_newer_version_of_any_file_is_refused(stopped):
     assert producer.flush(TIMEOUT_S) == 0
     stopped.stop()
     data = stopped.data_directory
-    without_format = {"lock", "pid.lock", "reserve", "mode_defaults.json"}
+    without_format = {"lock", "origin", "pid.lock", "reserve", "mode_defaults.json"}
     files = [path for path in data.iterdir() if path.is_file() and path.name not in without_format]
     # A new file needs a line in FORMATS: an older release must be able to see that it is newer.
     assert {path.name for path in files} <= {each.name for each in FORMATS} | {"config_cache.yaml"}
