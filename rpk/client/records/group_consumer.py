@@ -11,7 +11,7 @@ from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from confluent_kafka import OFFSET_END, KafkaError, KafkaException
+from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka import TopicPartition as LibraryPartition
 
 from rpk.client.deadline import Deadline
@@ -195,7 +195,8 @@ class GroupConsumer(RecordConsumer):
     def _assign(self, keys: Collection[TopicPartition]) -> None:
         """Hand partitions to librdkafka: some with the cooperative balancer, otherwise all. Idle ones are paused."""
         starts = {key: self._positions[key] for key in keys if self._is_read(key)}
-        idle = {key: Position(OFFSET_END) for key in keys if key not in starts}
+        # Not OFFSET_END: librdkafka can apply that lookup's result to the next assignment, which skips records.
+        idle = {key: Position(0) for key in keys if key not in starts}
         self._consumer.resume(library_partitions(self._paused & starts.keys()))
         self._paused -= starts.keys()
         assign = self._consumer.incremental_assign if self._is_cooperative else self._consumer.assign

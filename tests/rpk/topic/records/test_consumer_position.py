@@ -5,7 +5,7 @@ from contextlib import ExitStack, closing
 import pytest
 
 from rpk.client.records.cluster import Cluster
-from rpk.client.records.consumer import RecordConsumer
+from rpk.client.records.consumer import RecordConsumer, library_starts
 from rpk.client.records.group_consumer import GroupConsumer
 from rpk.client.records.leader_epochs import Position
 from rpk.client.records.librdkafka import ConsumerOptions
@@ -43,6 +43,22 @@ def test_the_record_after_the_end_of_a_partition_is_read(rpk, new_topic):
         rpk.produce(topic, b"second\n")
         consumer.prepare_to_wait(lambda: True)  # restarts at the position
         assert read_to(consumer, key, 2) == [b"second"]
+
+
+def test_a_member_parks_an_unchecked_partition_at_a_numeric_offset(rpk, new_topic, monkeypatch):
+    """librdkafka can apply the result of a lookup of the end to the next assignment."""
+    topic, assigned, check = new_topic(), [], GroupConsumer._check
+    rpk.produce(topic, b"first\n")
+    monkeypatch.setattr(GroupConsumer, "_check", lambda self, keys: check(self, keys) if assigned else {})
+    monkeypatch.setattr(
+        "rpk.client.records.group_consumer.library_starts",
+        lambda starts: assigned.extend(starts.values()) or library_starts(starts),
+    )
+    run, options = Run(environment=rpk.environment), ConsumerOptions(group=topic)
+    with closing(Cluster(run)) as cluster, closing(GroupConsumer(run, cluster, options)) as member:
+        member.subscribe([topic], lambda _: None, lambda _: None)
+        assert read_to(member, (topic, 0), 1) == [b"first"]
+    assert [each.offset for each in assigned] == [0, 0]
 
 
 def test_a_partition_retained_in_a_cooperative_rebalance_resumes_at_its_end(rpk, new_topic):
