@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from functools import cached_property
 from http import HTTPStatus
+from itertools import batched
 from pathlib import Path
 from typing import Any, NamedTuple
 from uuid import uuid4
@@ -305,8 +306,7 @@ class ObjectStore:
 
     async def delete(self, keys: Sequence[str], *, timeout_s: float) -> None:
         """Delete objects, ignoring missing ones. `timeout_s` applies per 1,000 keys, or per key without bulk delete."""
-        for at in range(0, len(keys), _KEYS_PER_BULK_DELETE):
-            chunk = list(keys[at : at + _KEYS_PER_BULK_DELETE])
+        for chunk in map(list, batched(keys, _KEYS_PER_BULK_DELETE, strict=False)):
             if not (self._has_bulk_delete and await self._delete_in_bulk(chunk, timeout_s)):
                 await self._delete_singly(chunk, timeout_s)
 
@@ -330,8 +330,7 @@ class ObjectStore:
                 async with self._request("delete", key, timeout_s):
                     await self._library.delete_async(self._single_delete_store, key)
 
-        for at in range(0, len(keys), _CONCURRENT_SINGLE_DELETES):
-            chunk = keys[at : at + _CONCURRENT_SINGLE_DELETES]
+        for chunk in batched(keys, _CONCURRENT_SINGLE_DELETES, strict=False):
             for error in await asyncio.gather(*map(delete, chunk), return_exceptions=True):
                 if error is not None:
                     raise error

@@ -16,6 +16,7 @@ import logging
 import re
 from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import batched
 from typing import NamedTuple
 from uuid import UUID
 
@@ -217,8 +218,8 @@ class CommittedOffsets:
             for key, at in offsets.items()
             for record in (NewRecord(_key(key), None), _record(key, at, ()))
         ]
-        for first in range(0, len(records), RECORDS_MAX):
-            await self._write(records[first : first + RECORDS_MAX])
+        for chunk in batched(records, RECORDS_MAX, strict=False):
+            await self._write(list(chunk))
         for offset_key, offset in offsets.items():
             self._drop(offset_key)
             self._pending.pop(offset_key, None)
@@ -228,8 +229,7 @@ class CommittedOffsets:
         """Delete the loaded offsets of transforms not in `known` and return their count. Raises `OperatingError`."""
         async with self._writing:  # or a commit could follow the tombstone
             stale = [offset_key for offset_key in self._offsets if offset_key.transform_id not in known]
-            for at in range(0, len(stale), RECORDS_MAX):
-                chunk = stale[at : at + RECORDS_MAX]
+            for chunk in batched(stale, RECORDS_MAX, strict=False):
                 await self._write([NewRecord(_key(offset_key), None) for offset_key in chunk])
                 for offset_key in chunk:
                     self._drop(offset_key)
