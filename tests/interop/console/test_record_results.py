@@ -158,7 +158,9 @@ def test_rows_of_a_recreated_topic_are_refused_and_replaced(screen, site):
         produce(site.brokers, create_topic(site.brokers, topic), [action.__name__])
         action()
         expect(screen.column("Records", 6)).to_have_text([action.__name__])
-        expect(screen.page.get_by_role("alert")).to_contain_text("was deleted and created again")
+        # The page's own poll may have found the topic missing meanwhile, which is another alert.
+        alerts = screen.page.get_by_role("alert")
+        expect(alerts.filter(has_text="was deleted and created again")).to_have_count(1)
         expect(screen.page.get_by_role("dialog")).to_have_count(0)
     assert downloads == []
 
