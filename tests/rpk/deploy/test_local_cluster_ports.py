@@ -42,4 +42,4 @@ def test_the_error_names_the_command_that_stops_the_cluster(tmp_path, name):
         OperationFailed, match=f"port {port} of localhost is in use by a local cluster"
     ) as failure:
         preflight.check(Plan(members=[], creating=[host], joining=[], warnings=[]), RELEASE, Options())
-    assert failure.value.hint.endswith(f"run {cluster.command('stop')}")
+    assert failure.value.hint.endswith(f"run rpk container stop --name {cluster.name}")
