@@ -18,7 +18,7 @@ UNKNOWN_TOPIC, TIMED_OUT, DENIED, SASL_FAILED = 3, 7, 29, 58
 
 
 @pytest.fixture
-def describe(monkeypatch):
+def describe(home, monkeypatch):
     client = MagicMock()
     client.__enter__.return_value = client
     monkeypatch.setattr("rpk.client.kafka.client.connect", lambda _: client)
