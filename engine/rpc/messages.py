@@ -456,8 +456,8 @@ class ActiveCondition(Struct, frozen=True):
     idle_s: int
     count: int
     explains: list[str]
-    subject_node: int = -1
-    """The broker that the subject names, or -1."""
+    subject_node: int | None = -1
+    """The broker that the subject names, or -1. None in entries that were stored before cluster version 30."""
     group: str = ""
     """The consumer group that was refused last, if the subject does not name it."""
 

@@ -39,7 +39,7 @@ def _merged(group: list[Json]) -> Json:
         "idle_s": latest["idle_s"],
         "count": sum(each["count"] for each in group),
         "explains": list(latest["explains"]),
-        "subject_node": latest["subject_node"],
+        "subject_node": -1 if latest["subject_node"] is None else latest["subject_node"],
     }
 
 
