@@ -89,7 +89,7 @@ class LazyGroup(TyperGroup):
         if unknown:
             raise usage.unknown_flag(self.path, unknown, flags)
         try:
-            return values.parse(self, ctx, words.for_parser(line), {})
+            return values.parse(self, ctx, words.for_parser(line), {}, words.reset_parameters(line))
         except typer.TyperException as error:
             raise usage.invalid_usage(self.path, error.format_message()) from error
 
@@ -178,7 +178,9 @@ class Leaf(TyperCommand):
             refuse_conflicts(self.path, line, flags)
         with self._habit_hints():
             try:
-                extra = values.parse(self, ctx, words.for_parser(line), self.value_types)
+                extra = values.parse(
+                    self, ctx, words.for_parser(line), self.value_types, words.reset_parameters(line)
+                )
             except typer.TyperException as error:
                 raise usage.invalid_usage(self.path, error.format_message()) from error
         if extra and not ctx.allow_extra_args:

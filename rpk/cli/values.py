@@ -3,7 +3,7 @@
 typer's own conversion imports pydantic, which adds 75 % to the CPU time of a short command.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from typing import Any, get_args
 
 import typer
@@ -12,13 +12,19 @@ from typer.models import ParameterInfo
 
 
 def parse(
-    command: TyperCommand | TyperGroup, context: typer.Context, args: list[str], types: Mapping[str, object]
+    command: TyperCommand | TyperGroup,
+    context: typer.Context,
+    args: list[str],
+    types: Mapping[str, object],
+    reset: Collection[str | None] = (),
 ) -> list[str]:
     """Fill `context.params`, run the callbacks, and return the remaining arguments. Raises `typer.TyperException`.
 
     types: the annotations of the command's own parameters. The shared flags need no conversion.
+    reset: the parameters that keep their defaults, even if `args` sets them.
     """
     found, context.args, given = command.make_parser(context).parse_args(args=args)
+    found = {name: value for name, value in found.items() if name not in reset}
     # Eager flags come first, so that --help works despite a missing argument.
     for parameter in sorted(dict.fromkeys((*given, *command.params)), key=lambda each: not each.is_eager):
         assert isinstance(parameter, TyperArgument | TyperOption)

@@ -15,11 +15,13 @@ class Token(NamedTuple):
     """One flag with its value, one argument, or the rest of the line that holds no flags.
 
     incomplete: a flag that lacks its value. name: of an unknown flag, as an error shows it.
+    switches: the boolean parameters that the token names; False if it resets one that has no negative flag.
     """
 
     kind: Literal["flag", "incomplete", "unknown", "number", "argument", "rest"]
     words: Sequence[str]
     name: str = ""
+    switches: tuple[tuple[str | None, bool], ...] = ()
 
 
 def flags_by_name(parameters: Iterable[object]) -> dict[str, TyperOption]:
@@ -64,7 +66,7 @@ def tokens(
         else:
             token = _long_flag(word, flags) if word.startswith("--") else _short_flags(word, flags)
             if token.kind == "incomplete" and at < len(words):
-                token = Token("flag", [word, words[at]])
+                token = token._replace(kind="flag", words=[word, words[at]])
                 at += 1
             yield token
 
@@ -77,11 +79,13 @@ def _long_flag(word: str, flags: Mapping[str, TyperOption]) -> Token:
     if not option.is_flag:
         return Token("flag" if equals else "incomplete", [word])
     if name in option.opts and value in _BOOLEANS:
-        return Token("flag", [name] if _BOOLEANS[value] else option.secondary_opts[:1])
-    return Token("flag", [word])
+        words = [name] if _BOOLEANS[value] else option.secondary_opts[:1]
+        return Token("flag", words, switches=((option.name, bool(words)),))
+    return Token("flag", [word], switches=((option.name, True),))
 
 
 def _short_flags(word: str, flags: Mapping[str, TyperOption]) -> Token:
+    switches: tuple[tuple[str | None, bool], ...] = ()
     for at, letter in enumerate(word[1:], 2):
         option = flags.get(f"-{letter}")
         if option is None:
@@ -89,11 +93,20 @@ def _short_flags(word: str, flags: Mapping[str, TyperOption]) -> Token:
         # As in pflag, "=" separates only if something follows it: the value of `-K=` is "=".
         value = word[at + 1 :] if word[at : at + 1] == "=" else ""
         if not option.is_flag:
-            return Token("flag" if word[at:] else "incomplete", [word[:at] + value if value else word])
+            words = [word[:at] + value if value else word]
+            return Token("flag" if word[at:] else "incomplete", words, switches=switches)
+        switches += ((option.name, _BOOLEANS.get(value, True) or bool(option.secondary_opts)),)
         if value in _BOOLEANS:
             before = [word[: at - 1]] if at > 2 else []
-            return Token("flag", [word[:at]] if _BOOLEANS[value] else [*before, *option.secondary_opts[:1]])
-    return Token("flag", [word])
+            words = [word[:at]] if _BOOLEANS[value] else [*before, *option.secondary_opts[:1]]
+            return Token("flag", words, switches=switches)
+    return Token("flag", [word], switches=switches)
+
+
+def reset_parameters(line: Sequence[Token]) -> list[str | None]:
+    """Return the parameters whose last flag is `--flag=false`, which the parser has no word for."""
+    last = dict(each for token in line for each in token.switches)
+    return [name for name, is_set in last.items() if not is_set]
 
 
 def for_parser(line: Sequence[Token]) -> list[str]:
