@@ -72,7 +72,8 @@ def check_supported_by_all_brokers(state: ClusterState, configs: Mapping[str, st
         if state.features.version < (entry.ignored_before or 0) and value != str(entry.default):
             raise TopicChangeRefused(
                 ErrorCode.INVALID_CONFIG,
-                f"{name}={value}: some brokers run a release that does not know it: upgrade them first",
+                f"{name}={value} needs cluster version {entry.ignored_before}, and the cluster is at "
+                f"{state.features.version}: upgrade all brokers, and leave features_auto_enable at true",
             )
 
 

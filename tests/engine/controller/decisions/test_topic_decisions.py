@@ -309,9 +309,9 @@ def test_a_config_sync_keeps_the_replicas(brokers):
 def test_configs_that_the_previous_release_ignores_wait_for_the_upgrade(brokers, config):
     state = brokers()
     state.replay(ClusterVersionSet(version=29, original=29))
-    assert "upgrade them first" in create(state, configs=(config,)).message
+    assert "needs cluster version 30" in create(state, configs=(config,)).message
     create(state)
-    assert "upgrade them first" in alter(state, (config[0], 0, config[1])).message
+    assert "needs cluster version 30" in alter(state, (config[0], 0, config[1])).message
     state.replay(ClusterVersionSet(version=30, original=29))
     assert alter(state, (config[0], 0, config[1])).ok
     assert state.topics.by_name["t"].configs == dict([config])
